@@ -141,6 +141,7 @@ duckdb: ## Install DuckDB for the tests of queries on the archive; without it th
 engines: duckdb ## Compare DuckDB, ClickHouse, Spark and dbt over an archive of EVENTS events with Spoor; takes minutes
 	@$(INSTALLENGINES)
 	@[ -d '$(ENGINES)/dbt' ] || $(PIP) pyspark==4.3.0 dbt-core==1.10.23 dbt-duckdb==1.12.0
+	@[ -d '$(ENGINES)/pyiceberg' ] || $(PIP) 'pyiceberg[pyarrow]==0.12.0'
 	@SPOOR_ENGINES_DIR='$(ENGINES)' SPOOR_ORACLE_WORLDS=$(or $(WORLDS),10) $(GO) test -count=1 -timeout 60m -v ./server/archive/engines
 	@cd bench/engines; $(GO) vet ./...; EVENTS=$(EVENTS) SPOOR_ENGINES_DIR='$(ENGINES)' $(GO) test -count=1 -timeout 30m -v ./...
 

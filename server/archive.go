@@ -14,8 +14,8 @@ import (
 // Archive reports the state of the Parquet archive.
 type Archive interface {
 	Status() archive.Status
-	// Table returns the location and content of the metadata of its Iceberg table.
-	Table(ctx context.Context) (location string, metadata []byte, err error)
+	// Table returns the location and content of the metadata of one of its Iceberg tables.
+	Table(ctx context.Context, name string) (location string, metadata []byte, err error)
 }
 
 func errNoArchive(status int) error {

@@ -94,7 +94,10 @@ func TestTheServerIsTheCatalogOfTheIcebergTable(t *testing.T) {
 	require.JSONEq(t, `{"namespaces":[["spoor"]]}`, string(n.do("GET", "/iceberg/v1/namespaces", nil).body))
 	require.JSONEq(t, `{"namespaces":[]}`, string(n.do("GET", "/iceberg/v1/namespaces?parent=spoor", nil).body))
 	require.JSONEq(t, `{"namespace":["spoor"],"properties":{}}`, string(n.do("GET", "/iceberg/v1/namespaces/spoor", nil).body))
-	require.JSONEq(t, `{"identifiers":[{"namespace":["spoor"],"name":"events"}]}`, string(n.do("GET", "/iceberg/v1/namespaces/spoor/tables", nil).body))
+	for _, name := range []string{"events", "people", "identity", "sessions"} {
+		require.Contains(t, string(n.do("GET", "/iceberg/v1/namespaces/spoor/tables", nil).body), `{"namespace":["spoor"],"name":"`+name+`"}`)
+		require.Contains(t, string(n.do("GET", "/iceberg/v1/namespaces/spoor/tables/"+name, nil).body), "/"+name+"/metadata/v")
+	}
 	var loaded struct {
 		Location string `json:"metadata-location"`
 		Metadata struct {

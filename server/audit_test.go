@@ -30,7 +30,7 @@ const notAudited = `
 	GET /api/channels, GET /api/metrics, GET /api/metrics/*, GET /api/live/metrics, GET /metrics/business,
 	GET /api/destinations, GET /api/destinations/*, GET /api/reports, GET /api/reports/*, GET /api/reports/*/preview,
 	GET /unsubscribe, GET /api/raw, GET /iceberg/v1/config, GET /iceberg/v1/namespaces, GET /iceberg/v1/namespaces/spoor,
-	GET /iceberg/v1/namespaces/spoor/tables, GET /iceberg/v1/namespaces/spoor/tables/events, GET /api/exports, GET /api/exports/*, GET /api/jobs, GET /api/jobs/*,
+	GET /iceberg/v1/namespaces/spoor/tables, GET /iceberg/v1/namespaces/spoor/tables/*, GET /api/exports, GET /api/exports/*, GET /api/jobs, GET /api/jobs/*,
 	GET /api/imports, GET /api/imports/*, GET /api/erasures, GET /api/erasures/*, GET /api/retention, GET /api/policy,
 	GET /api/schemas, GET /api/schemas/*, GET /api/schemas/*/versions, GET /api/schemas/*/diff, GET /api/schemas/*/infer,
 	GET /api/quality, GET /api/dlq/count, GET /api/sources, GET /api/keys, GET /api/session, GET /api/session/provider, POST /api/session/invitation, POST /api/session/passkey, GET /api/members, GET /api/account, GET /api/projects, GET /api/privacy/requests, GET /api/privacy/requests/*/certificate,

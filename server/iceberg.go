@@ -3,21 +3,23 @@ package server
 import (
 	"encoding/json"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/objstore"
 	"spoor/server/api"
+	"spoor/server/archive"
 )
 
-// The Iceberg REST catalog lets other engines find the table of the archive by the URL of this
-// server. It is read-only, and has the table spoor.events. The files themselves are read from the
+// The Iceberg REST catalog lets other engines find the tables of the archive by the URL of this
+// server. It is read-only, and has the namespace spoor. The files themselves are read from the
 // place of the archive, with the reader's own credentials.
 // See https://github.com/apache/iceberg/blob/main/open-api/rest-catalog-open-api.yaml.
 const (
 	icebergPath      = "/iceberg/v1/"
 	icebergNamespace = "spoor"
-	icebergTable     = "events"
 	icebergTables    = icebergPath + "namespaces/" + icebergNamespace + "/tables"
 )
 
@@ -55,7 +57,11 @@ type icebergIdentifier struct {
 }
 
 func (s *Server) getIcebergTables(*api.Request) (any, error) {
-	return map[string]any{"identifiers": []icebergIdentifier{{[]string{icebergNamespace}, icebergTable}}}, nil
+	var tables []icebergIdentifier
+	for _, name := range archive.Tables() {
+		tables = append(tables, icebergIdentifier{[]string{icebergNamespace}, name})
+	}
+	return map[string]any{"identifiers": tables}, nil
 }
 
 type icebergLoaded struct {
@@ -68,7 +74,10 @@ func (s *Server) getIcebergTable(r *api.Request) (any, error) {
 	if s.opts.Archive == nil {
 		return nil, errNoArchive(fasthttp.StatusNotFound)
 	}
-	location, metadata, err := s.opts.Archive.Table(r.Reading)
+	if !slices.Contains(archive.Tables(), r.Name) {
+		return nil, fail(fasthttp.StatusNotFound, "not_found", "there is no such table; use one of %s", strings.Join(archive.Tables(), ", "))
+	}
+	location, metadata, err := s.opts.Archive.Table(r.Reading, r.Name)
 	if errors.Is(err, objstore.ErrMissing) {
 		return nil, fail(fasthttp.StatusNotFound, "no_table", "the archive has no events yet; the first day is written some hours after it ends")
 	}

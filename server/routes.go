@@ -228,7 +228,7 @@ func (s *Server) routeTable() []route {
 		{Method: "GET", Path: icebergPath + "namespaces", Name: "iceberg_namespaces", Key: auth.Read, JSON: s.getIcebergNamespaces},
 		{Method: "GET", Path: icebergPath + "namespaces/" + icebergNamespace, Name: "iceberg_namespace", Key: auth.Read, JSON: s.getIcebergNamespace},
 		{Method: "GET", Path: icebergTables, Name: "iceberg_tables", Key: auth.Read, JSON: s.getIcebergTables},
-		{Method: "GET", Path: icebergTables + "/" + icebergTable, Name: "iceberg_table", Key: auth.Read, JSON: s.getIcebergTable},
+		{Method: "GET", Path: icebergTables + "/*", Name: "iceberg_table", Key: auth.Read, JSON: s.getIcebergTable},
 		{Method: "GET", Path: "/api/exports", Name: "raw_exports", Key: auth.Read, JSON: s.exporting((*exports.Exports).List)},
 		{Method: "POST", Path: "/api/exports", Name: "raw_exports", Key: auth.Admin, JSON: s.exporting((*exports.Exports).Create)},
 		{Method: "POST", Path: "/api/exports/*/cancel", Name: "raw_export_cancel", Key: auth.Admin, JSON: s.exporting((*exports.Exports).Cancel)},

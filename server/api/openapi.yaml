@@ -2452,10 +2452,12 @@ paths:
             application/json:
               schema: {type: object, required: [identifiers], properties: {identifiers: {type: array, items: {type: object, properties: {namespace: {type: array, items: {type: string}}, name: {type: string}}}}}}
         default: {$ref: "#/components/responses/Failure"}
-  /iceberg/v1/namespaces/spoor/tables/events:
+  /iceberg/v1/namespaces/spoor/tables/{name}:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string}, description: "events, people, identity, sessions or dead_letters."}
     get:
       operationId: getIcebergTable
-      summary: Show the metadata of the Iceberg table
+      summary: Show the metadata of an Iceberg table
       description: Needs a read key. 404 without an archive.
       responses:
         "200":

@@ -111,8 +111,9 @@ type Archive struct {
 	erasedSeen    uint64    // latest known deletion,
 	erasedAt      time.Time // and when it was first seen
 	swept         time.Time
-	wrote         bool // whether a day was written after the identity graph
-	encrypting    bool // whether a day was encrypted in this round; others wait for the next one
+	tablesAt      time.Time // when the derived tables were up to date
+	wrote         bool      // whether a day was written after the identity graph
+	encrypting    bool      // whether a day was encrypted in this round; others wait for the next one
 }
 
 // daily is a manifest in the store.
@@ -231,6 +232,9 @@ func (t *Archive) round(ctx context.Context) error {
 	if err := t.writePersons(ctx, erasing); err != nil {
 		return err
 	}
+	if err := t.writeTables(ctx, erasing); err != nil {
+		return err
+	}
 	if erasing && t.erased.Erasures != index {
 		if err := t.replaceErased(ctx, index); err != nil {
 			return err
@@ -292,6 +296,7 @@ func (t *Archive) load(ctx context.Context) error {
 	// It is unknown how long deletions have been pending, so apply them immediately.
 	t.days = days
 	t.swept = time.Time{}
+	t.tablesAt = time.Time{}
 	t.erasedAt = t.opts.Now().Add(-t.opts.EraseWithin)
 	return nil
 }
@@ -354,6 +359,7 @@ func (t *Archive) reconcileWith(ctx context.Context, view *engine.View, day int3
 	case have == nil && (rows == 0 || through < end.UnixMicro() && now.Before(end.Add(t.opts.Delay+patience))):
 		return nil
 	case have == nil:
+		t.tablesAt = time.Time{}
 		return t.seal(ctx, view, day)
 	case view.Erasures() != have.Erasures && view.Erasures() != t.erased.Erasures:
 		if !erasing {
@@ -452,10 +458,8 @@ func (t *Archive) removeReplaced(ctx context.Context) error {
 	if synced != nil && !errors.Is(synced, objstore.ErrFull) { // without space, deleting is all that helps
 		return synced
 	}
-	for _, key := range t.replaced {
-		if err := t.store.Remove(ctx, key); err != nil {
-			return err
-		}
+	if err := t.remove(ctx, t.replaced); err != nil {
+		return err
 	}
 	t.replaced, t.replacedBytes = nil, 0
 	return synced

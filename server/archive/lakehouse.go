@@ -17,7 +17,7 @@ func (t *Archive) syncTable(ctx context.Context) (err error) {
 		}
 	}()
 	if t.table == nil {
-		if t.table, err = lakehouse.Open(ctx, t.store, t.opts.Keys.Parquet(), t.opts.Now); err != nil {
+		if t.table, err = lakehouse.Open(ctx, t.store, lakehouse.Events, t.opts.Keys.Parquet(), t.opts.Now); err != nil {
 			return err
 		}
 	}
@@ -53,8 +53,8 @@ func tableFile(f *File) (lakehouse.File, error) {
 	}, nil
 }
 
-// Table returns the location and the content of the metadata of the Iceberg table. The error is
+// Table returns the location and the content of the metadata of one of Tables. The error is
 // objstore.ErrMissing if there is none yet.
-func (t *Archive) Table(ctx context.Context) (location string, metadata []byte, err error) {
-	return lakehouse.Current(ctx, t.store)
+func (t *Archive) Table(ctx context.Context, name string) (location string, metadata []byte, err error) {
+	return lakehouse.Current(ctx, t.store, name)
 }

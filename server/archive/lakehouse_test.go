@@ -43,8 +43,8 @@ func (w *world) read(key string) []byte {
 func (w *world) table() *iceTable {
 	w.t.Helper()
 	table := &iceTable{}
-	version := w.read(lakehouse.Dir + "version-hint.text")
-	require.NoError(w.t, json.Unmarshal(w.read(fmt.Sprintf("%sv%s.metadata.json", lakehouse.Dir, version)), table))
+	version := w.read(lakehouse.Events.Dir() + "version-hint.text")
+	require.NoError(w.t, json.Unmarshal(w.read(fmt.Sprintf("%sv%s.metadata.json", lakehouse.Events.Dir(), version)), table))
 	return table
 }
 
@@ -133,12 +133,12 @@ func TestTheTableFollowsThePropertiesOfEvents(t *testing.T) {
 func TestATableThatCannotBeReadIsWrittenAgain(t *testing.T) {
 	for name, damage := range map[string]func(w *world, version string){
 		"damaged metadata": func(w *world, version string) {
-			key := lakehouse.Dir + "v" + version + ".metadata.json"
+			key := lakehouse.Events.Dir() + "v" + version + ".metadata.json"
 			require.NoError(w.t, w.store.Put(t.Context(), key, strings.NewReader("{"), 1))
 		},
 		"no metadata": func(w *world, _ string) {
 			var keys []string
-			require.NoError(w.t, w.store.List(t.Context(), lakehouse.Dir, func(o objstore.Object) error {
+			require.NoError(w.t, w.store.List(t.Context(), lakehouse.Events.Dir(), func(o objstore.Object) error {
 				keys = append(keys, o.Key)
 				return nil
 			}))
@@ -149,23 +149,23 @@ func TestATableThatCannotBeReadIsWrittenAgain(t *testing.T) {
 		"a change by another program": func(w *world, version string) {
 			n, err := strconv.Atoi(version)
 			require.NoError(w.t, err)
-			changed := w.read(lakehouse.Dir + "v" + version + ".metadata.json")
+			changed := w.read(lakehouse.Events.Dir() + "v" + version + ".metadata.json")
 			for _, o := range []struct{ key, content string }{
-				{fmt.Sprintf("%sv%d.metadata.json", lakehouse.Dir, n+1), strings.ReplaceAll(string(changed), "snap_", "snap-")},
-				{lakehouse.Dir + "version-hint.text", strconv.Itoa(n + 1)},
+				{fmt.Sprintf("%sv%d.metadata.json", lakehouse.Events.Dir(), n+1), strings.ReplaceAll(string(changed), "snap_", "snap-")},
+				{lakehouse.Events.Dir() + "version-hint.text", strconv.Itoa(n + 1)},
 			} {
 				require.NoError(w.t, w.store.Put(t.Context(), o.key, strings.NewReader(o.content), int64(len(o.content))))
 			}
 		},
 		"an archive that was moved": func(w *world, version string) {
-			key := lakehouse.Dir + "v" + version + ".metadata.json"
+			key := lakehouse.Events.Dir() + "v" + version + ".metadata.json"
 			location := w.table().Location
 			moved := strings.ReplaceAll(string(w.read(key)), location, "file:///elsewhere/events")
 			require.NotContains(w.t, moved, location)
 			require.NoError(w.t, w.store.Put(t.Context(), key, strings.NewReader(moved), int64(len(moved))))
 		},
 		"an old hint": func(w *world, _ string) {
-			require.NoError(w.t, w.store.Put(t.Context(), lakehouse.Dir+"version-hint.text", strings.NewReader("1"), 1))
+			require.NoError(w.t, w.store.Put(t.Context(), lakehouse.Events.Dir()+"version-hint.text", strings.NewReader("1"), 1))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -173,7 +173,7 @@ func TestATableThatCannotBeReadIsWrittenAgain(t *testing.T) {
 			w.fill(3, 50, 1)
 			w.at(4, 2)
 			w.round()
-			damage(w, string(w.read(lakehouse.Dir+"version-hint.text")))
+			damage(w, string(w.read(lakehouse.Events.Dir()+"version-hint.text")))
 			w.restart()
 			w.round()
 			w.check(day0.AddDate(0, 0, 3))

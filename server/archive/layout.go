@@ -15,6 +15,8 @@
 //	events/date=2026-05-01/hour=13/event=E/source=S/base-SHA.parquet
 //	events/date=2026-05-01/hour=all/event=_rest/source=_rest/late-SHA.parquet
 //	events/metadata/                                   the same files as an Iceberg table, see package lakehouse
+//	people/, identity/, sessions/, dead_letters/       further Iceberg tables, see derived
+//	manifest/tables/people.json                        their files, see tableManifest
 //
 // See docs/guides/archive.md for how to read it with other engines.
 package archive
@@ -37,6 +39,7 @@ const (
 	erasedKey     = manifestDir + "erased.json"
 	personsKey    = manifestDir + "persons.json"
 	governanceKey = manifestDir + "governance.json"
+	tablesDir     = manifestDir + "tables/"
 	governanceDir = "governance/"
 	eventsDir     = "events/"
 	personsDir    = "persons/"

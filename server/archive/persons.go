@@ -82,8 +82,23 @@ func (t *Archive) personsFile(view *engine.View) (p *Persons, file vfs.File, nam
 	}()
 	h := newHash()
 	buf := bufio.NewWriterSize(file, outputBytes)
-	w := parquet.NewPersonWriter(io.MultiWriter(buf, h), t.opts.Keys.Parquet())
-	who := view.Identity
+	rows, err := writeIdentity(io.MultiWriter(buf, h), view.Identity, t.opts.Keys)
+	if err == nil {
+		err = buf.Flush()
+	}
+	if err != nil {
+		return nil, nil, "", fmt.Errorf("write identity graph: %w", err)
+	}
+	sum := string(hexSum(h))
+	return &Persons{
+		Key: personsDir + "persons-" + sum[:shaInName] + ".parquet", Rows: rows,
+		Bytes: file.Size(), SHA256: sum, Encryption: t.opts.Keys.name(),
+	}, file, name, nil
+}
+
+// writeIdentity writes a file of persons.
+func writeIdentity(out io.Writer, who *engine.Identity, keys *Keys) (rows int64, err error) {
+	w := parquet.NewPersonWriter(out, keys.Parquet())
 	for n := range uint32(who.Persons()) {
 		if who.Person(n) != n {
 			continue // merged into another person
@@ -94,18 +109,8 @@ func (t *Archive) personsFile(view *engine.View) (p *Persons, file vfs.File, nam
 			continue // its events contain everything
 		}
 		if err := w.Add(user, anons, event.AppendObject(nil, slices.Clone(traits))); err != nil {
-			return nil, nil, "", err
+			return 0, err
 		}
 	}
-	if err = w.Close(); err == nil {
-		err = buf.Flush()
-	}
-	if err != nil {
-		return nil, nil, "", fmt.Errorf("write identity graph: %w", err)
-	}
-	sum := string(hexSum(h))
-	return &Persons{
-		Key: personsDir + "persons-" + sum[:shaInName] + ".parquet", Rows: int64(w.Rows()),
-		Bytes: file.Size(), SHA256: sum, Encryption: t.opts.Keys.name(),
-	}, file, name, nil
+	return int64(w.Rows()), w.Close()
 }

@@ -50,7 +50,7 @@ type Governance struct {
 	LettersAt string             `json:"lettersAt"`
 }
 
-// Part is a file of Governance.
+// Part is a file of Governance or of a derived table.
 type Part struct {
 	Key    string `json:"key"`
 	Rows   int64  `json:"rows"` // for refused: number of ids
@@ -147,10 +147,8 @@ func (t *Archive) writeGoverned(ctx context.Context, from Governs, through, eras
 	all := erasing || !have.known || have.Erasures != erasures
 	at, err := time.Parse(time.RFC3339, have.LettersAt)
 	mayLetters := all || err != nil || now.Sub(at) >= lettersEvery || now.Before(at)
-	sum := uint64(0)
 	if mayLetters {
-		from.Letters().EachSum(func(s uint64) { sum = sum*31 + s })
-		next.letters = sum
+		next.letters = sumOfLetters(from.Letters())
 	}
 	changed := all || next.documents != have.documents || next.refused != have.refused ||
 		next.retention != have.retention
@@ -214,6 +212,11 @@ func (t *Archive) writeGoverned(ctx context.Context, from Governs, through, eras
 		}
 	}
 	return nil
+}
+
+func sumOfLetters(letters *deadletter.Store) (sum uint64) {
+	letters.EachSum(func(s uint64) { sum = sum*31 + s })
+	return sum
 }
 
 func (g *Governance) names(key string) bool {

@@ -21,7 +21,7 @@ func (t *Archive) there(ctx context.Context, day int32) (map[string]int64, error
 // sweep deletes files that no manifest names: replaced ones immediately, others when they are so
 // old that nobody can be about to use them.
 func (t *Archive) sweep(ctx context.Context) error {
-	needed, err := t.table.Needs(ctx)
+	extra, err := t.table.Unused(ctx)
 	if err != nil {
 		return err
 	}
@@ -34,13 +34,9 @@ func (t *Archive) sweep(ctx context.Context) error {
 			named[d.Files[i].Key] = true
 		}
 	}
-	var extra []string
 	for _, dir := range []string{eventsDir, personsDir, governanceDir} {
 		err := t.store.List(ctx, dir, func(o objstore.Object) error {
-			if strings.HasPrefix(o.Key, lakehouse.Dir) {
-				if !needed(o) {
-					extra = append(extra, o.Key)
-				}
+			if strings.HasPrefix(o.Key, lakehouse.Events.Dir()) {
 				return nil
 			}
 			if !named[o.Key] && !t.governed.names(o.Key) && (gone[o.Key] || t.opts.Now().Sub(o.Changed) >= orphanAge) {
@@ -52,7 +48,11 @@ func (t *Archive) sweep(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, key := range extra {
+	return t.remove(ctx, extra)
+}
+
+func (t *Archive) remove(ctx context.Context, keys []string) error {
+	for _, key := range keys {
 		if err := t.store.Remove(ctx, key); err != nil {
 			return err
 		}

@@ -201,7 +201,7 @@ func (w *world) check(before time.Time) {
 		require.Equal(w.t, e.Timestamp.Before(before), found[id], "%s of %s", id, e.Timestamp)
 	}
 	require.NoError(w.t, w.store.List(context.Background(), "events/", func(o objstore.Object) error {
-		require.True(w.t, named[o.Key] || strings.HasPrefix(o.Key, lakehouse.Dir), "%s is in no manifest", o.Key)
+		require.True(w.t, named[o.Key] || strings.HasPrefix(o.Key, lakehouse.Events.Dir()), "%s is in no manifest", o.Key)
 		return nil
 	}))
 	w.checkTable()
@@ -225,7 +225,7 @@ func (w *world) everything() string {
 		require.NoError(w.t, err)
 		all.WriteString(o.Key)
 		all.Write(b)
-		if strings.HasPrefix(o.Key, "events/") && !strings.HasPrefix(o.Key, lakehouse.Dir) {
+		if strings.HasPrefix(o.Key, "events/") && !strings.HasPrefix(o.Key, lakehouse.Events.Dir()) {
 			return w.opts.Keys.Parquet().Each(bytes.NewReader(b), int64(len(b)), func(e *parquet.Event) error {
 				all.Write(e.JSON)
 				return nil
@@ -247,6 +247,9 @@ func (w *world) everything() string {
 				}
 				return nil
 			})
+		}
+		if strings.HasSuffix(o.Key, ".parquet") && w.opts.Keys == nil {
+			fmt.Fprint(&all, w.rowsOf(b))
 		}
 		return nil
 	}))

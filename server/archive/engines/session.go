@@ -16,6 +16,7 @@ import (
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/sqlgen"
+	"spoor/server/archive"
 )
 
 //go:embed driver.py
@@ -187,12 +188,11 @@ func tail(text string) string {
 	return text[max(0, len(text)-1000):]
 }
 
-// Tables makes SQL read tables instead of files: spoor.events, which is the Iceberg table, and spoor.persons with the file of
-// the identity graph.
+// Tables makes SQL read the Iceberg tables instead of files.
 func Tables(src sqlgen.Source) sqlgen.Source {
 	src.EventsTable = "spoor.events"
 	if src.Persons != "" {
-		src.PersonsTable = "spoor.persons"
+		src.PersonsTable = "spoor." + archive.IdentityTable
 	}
 	return src
 }

@@ -1,7 +1,7 @@
-// Package lakehouse presents the event files of an archive as an Apache Iceberg table, which Spark,
+// Package lakehouse presents the files of an archive as Apache Iceberg tables, which Spark,
 // Trino, DuckDB, ClickHouse and others read with partition pruning, snapshots and new columns.
 //
-// The table refers to the files of the archive; it has no copy of the events. Its metadata is next
+// A table refers to the files of the archive; it has no copy of their rows. Its metadata is next
 // to them, in the layout that Iceberg calls a Hadoop table:
 //
 //	events/metadata/version-hint.text               N
@@ -37,31 +37,48 @@ import (
 	"spoor/server/archive/parquet"
 )
 
+// Spec describes a table.
+type Spec struct {
+	Name    string           // also its directory
+	Columns []parquet.Column // that all files have
+	Time    string           // the column by whose day it is partitioned; "" for no partitions
+}
+
+// Events is the table of events.
+var Events = Spec{Name: "events", Columns: parquet.FixedColumns(), Time: parquet.TimeColumn}
+
+// Dir returns the directory of the metadata.
+func (s Spec) Dir() string { return s.Name + "/metadata/" }
+
+func (s Spec) hintKey() string { return s.Dir() + "version-hint.text" }
+
+func (s Spec) metadataKey(version int) string {
+	return fmt.Sprintf("%sv%d.metadata.json", s.Dir(), version)
+}
+
 const (
-	tableDir = "events/"
-	// Dir is the directory of the metadata.
-	Dir     = tableDir + "metadata/"
-	hintKey = Dir + "version-hint.text"
 	// maxSnapshots is the number of snapshots that readers can go back to.
 	maxSnapshots = 100
 	// maxColumns limits the columns of the table. Further properties are only in the column json.
 	maxColumns = 2000
-	hashDigits = 32 // hexadecimal digits in the name of a manifest
+	hashDigits = 32   // hexadecimal digits in the name of a manifest
+	dayField   = 1000 // id of the partition field
 	// unusedAge is how long metadata is kept for readers after it was replaced.
 	unusedAge = 6 * time.Hour
 )
 
-// File is a file of events of one day.
+// File is a file of one day, or of a table without partitions.
 type File struct {
 	Key          string
 	Rows, Bytes  int64
 	Event        string // if all events have this name
 	Source       string // if all events have this source
-	Oldest, Last int64  // event times, microseconds since the Unix epoch
+	Oldest, Last int64  // of Spec.Time, microseconds since the Unix epoch
 }
 
-// Table is the table of an archive. It is used by one goroutine, the writer of the archive.
+// Table is a table of an archive. It is used by one goroutine, the writer of the archive.
 type Table struct {
+	spec     Spec
 	keys     parquet.Keys
 	store    objstore.Store
 	now      func() time.Time
@@ -77,23 +94,21 @@ type Table struct {
 
 // Open reads the table. It does not have to exist. If its metadata can't be used, the next Sync
 // creates a new table. keys are those of the files.
-func Open(ctx context.Context, store objstore.Store, keys parquet.Keys, now func() time.Time) (*Table, error) {
+func Open(ctx context.Context, store objstore.Store, spec Spec, keys parquet.Keys, now func() time.Time) (*Table, error) {
 	location, err := locationOf(store)
 	if err != nil {
 		return nil, err
 	}
-	t := &Table{store: store, keys: keys, now: now, location: location}
+	t := &Table{spec: spec, store: store, keys: keys, now: now, location: location}
 	if err := t.load(ctx); err != nil {
 		return nil, fmt.Errorf("open Iceberg table: %w", err)
 	}
 	return t, nil
 }
 
-func metadataKey(version int) string { return fmt.Sprintf("%sv%d.metadata.json", Dir, version) }
-
 // load reads the newest version. The hint may be older after a crash.
 func (t *Table) load(ctx context.Context) error {
-	hint, hintVersion, err := t.store.Read(ctx, hintKey)
+	hint, hintVersion, err := t.store.Read(ctx, t.spec.hintKey())
 	if err != nil && !errors.Is(err, objstore.ErrMissing) {
 		return err
 	}
@@ -101,7 +116,7 @@ func (t *Table) load(ctx context.Context) error {
 	t.version, _ = strconv.Atoi(strings.TrimSpace(string(hint)))
 	var content []byte
 	for v := max(1, t.version); ; v++ {
-		b, _, err := t.store.Read(ctx, metadataKey(v))
+		b, _, err := t.store.Read(ctx, t.spec.metadataKey(v))
 		if errors.Is(err, objstore.ErrMissing) {
 			break
 		}
@@ -114,7 +129,7 @@ func (t *Table) load(ctx context.Context) error {
 		return nil
 	}
 	m := &metadata{}
-	if json.Unmarshal(content, m) != nil || m.FormatVersion != formatVersion || m.Location != t.location+strings.TrimSuffix(tableDir, "/") {
+	if json.Unmarshal(content, m) != nil || m.FormatVersion != formatVersion || m.Location != t.location+t.spec.Name {
 		return nil // damaged, or moved
 	}
 	if _, err := m.schema(); err != nil {
@@ -165,7 +180,7 @@ func manifestID(date string, files []File) string {
 // The names of manifests and manifest lists end with the version that they were written for and a
 // random part, because another writer may be at the same version.
 func (t *Table) newKey(id string) string {
-	return fmt.Sprintf("%s%s_%d_%s.avro", Dir, id, t.version+1, uuid.NewString())
+	return fmt.Sprintf("%s%s_%d_%s.avro", t.spec.Dir(), id, t.version+1, uuid.NewString())
 }
 
 // versionOf returns the version that an object was written for.
@@ -198,7 +213,7 @@ func (t *Table) Sync(ctx context.Context, files map[string][]File) (expired bool
 		}
 	}
 	same := maps.EqualFunc(wanted, t.days, func(string, iceberg.ManifestFile) bool { return true })
-	if !same || t.meta == nil && len(wanted) > 0 {
+	if !same || t.meta == nil && len(files) > 0 {
 		before := t.expired
 		if err := t.commit(ctx, &change{wanted: wanted, files: files}); err != nil {
 			return false, fmt.Errorf("update Iceberg table: %w", err)
@@ -206,7 +221,7 @@ func (t *Table) Sync(ctx context.Context, files map[string][]File) (expired bool
 		expired = t.expired != before
 	}
 	if expired || t.unsure {
-		unused, err := t.unused(ctx)
+		unused, err := t.unusedColumns(ctx)
 		if err == nil && len(unused) > 0 {
 			err = t.commit(ctx, &change{wanted: wanted, files: files, drop: unused})
 		}
@@ -219,14 +234,14 @@ func (t *Table) Sync(ctx context.Context, files map[string][]File) (expired bool
 	return expired, t.publish(ctx)
 }
 
-// unused returns the columns that no file has, except for the fixed ones.
-func (t *Table) unused(ctx context.Context) (map[int]bool, error) {
+// unusedColumns returns the columns that no file has, except for the fixed ones.
+func (t *Table) unusedColumns(ctx context.Context) (map[int]bool, error) {
 	schema, err := t.meta.schema()
 	if err != nil {
 		return nil, err
 	}
 	unused := map[int]bool{}
-	for _, f := range schema.Fields()[len(parquet.FixedColumns()):] {
+	for _, f := range schema.Fields()[len(t.spec.Columns):] {
 		unused[f.ID] = true
 	}
 	for id, manifest := range t.days {
@@ -260,7 +275,7 @@ func (t *Table) publish(ctx context.Context) error {
 	if t.version == 0 {
 		return nil
 	}
-	hint, err := t.store.Replace(ctx, hintKey, strconv.AppendInt(nil, int64(t.version), 10), t.hint)
+	hint, err := t.store.Replace(ctx, t.spec.hintKey(), strconv.AppendInt(nil, int64(t.version), 10), t.hint)
 	if err != nil {
 		return fmt.Errorf("update Iceberg table: %w", err)
 	}
@@ -271,16 +286,18 @@ func (t *Table) publish(ctx context.Context) error {
 // create returns the metadata of an empty table.
 func (t *Table) create() (*metadata, error) {
 	var fields []iceberg.NestedField
-	day := iceberg.PartitionField{FieldID: 1000, Name: "day", Transform: iceberg.DayTransform{}}
-	for i, c := range parquet.FixedColumns() {
+	partitions := iceberg.NewPartitionSpec()
+	for i, c := range t.spec.Columns {
 		fields = append(fields, field(i+1, c))
-		if c.Name == parquet.TimeColumn {
-			day.SourceIDs = []int{i + 1}
+		if c.Name == t.spec.Time {
+			partitions = iceberg.NewPartitionSpec(iceberg.PartitionField{
+				SourceIDs: []int{i + 1}, FieldID: dayField, Name: "day", Transform: iceberg.DayTransform{},
+			})
 		}
 	}
 	m := &metadata{
-		FormatVersion: formatVersion, TableUUID: uuid.NewString(), Location: t.location + strings.TrimSuffix(tableDir, "/"),
-		PartitionSpecs: []iceberg.PartitionSpec{iceberg.NewPartitionSpec(day)}, LastPartitionID: day.FieldID,
+		FormatVersion: formatVersion, TableUUID: uuid.NewString(), Location: t.location + t.spec.Name,
+		PartitionSpecs: []iceberg.PartitionSpec{partitions}, LastPartitionID: partitions.LastAssignedFieldID(),
 		SortOrders: []sortOrder{{Fields: []struct{}{}}}, MetadataLog: []struct{}{}, Properties: map[string]string{},
 	}
 	return m, m.evolve(iceberg.NewSchema(0, fields...))
@@ -291,6 +308,8 @@ func field(id int, c parquet.Column) iceberg.NestedField {
 	switch c.Type {
 	case parquet.Number:
 		f.Type = iceberg.PrimitiveTypes.Float64
+	case parquet.Integer:
+		f.Type = iceberg.PrimitiveTypes.Int64
 	case parquet.Boolean:
 		f.Type = iceberg.PrimitiveTypes.Bool
 	case parquet.Timestamp:
@@ -371,7 +390,7 @@ func (t *Table) commit(ctx context.Context, c *change) error {
 		return fmt.Errorf("encode metadata: %w", err)
 	}
 	// Of several writers, one creates the version.
-	if _, err := t.store.Replace(ctx, metadataKey(t.version+1), content, ""); err != nil {
+	if _, err := t.store.Replace(ctx, t.spec.metadataKey(t.version+1), content, ""); err != nil {
 		return err
 	}
 	t.version++
@@ -402,12 +421,12 @@ func (t *Table) entries(ctx context.Context, manifest iceberg.ManifestFile, know
 	return nil
 }
 
-// Needs returns a function that reports whether the table needs an object in Dir: because the
-// current version refers to it, or someone may be reading or writing a version that does.
-func (t *Table) Needs(ctx context.Context) (func(o objstore.Object) bool, error) {
-	keys := map[string]bool{hintKey: true}
+// Unused returns the keys of metadata that can be deleted: the current version does not refer to it,
+// and nobody can be reading or writing a version that does.
+func (t *Table) Unused(ctx context.Context) (unused []string, err error) {
+	keys := map[string]bool{t.spec.hintKey(): true}
 	if t.meta != nil {
-		keys[metadataKey(t.version)] = true
+		keys[t.spec.metadataKey(t.version)] = true
 		for i := range t.meta.Snapshots {
 			list := t.key(t.meta.Snapshots[i].ManifestList)
 			manifests, err := t.manifests(ctx, list)
@@ -420,14 +439,15 @@ func (t *Table) Needs(ctx context.Context) (func(o objstore.Object) bool, error)
 			}
 		}
 	}
-	expired, now := t.expired, t.now()
-	return func(o objstore.Object) bool {
-		if keys[o.Key] {
-			return true
-		}
+	err = t.store.List(ctx, t.spec.Dir(), func(o objstore.Object) error {
 		version, ok := versionOf(o.Key)
-		return now.Sub(o.Changed) < unusedAge && (!ok || version >= expired)
-	}, nil
+		mayBeInUse := t.now().Sub(o.Changed) < unusedAge && (!ok || version >= t.expired)
+		if !keys[o.Key] && !mayBeInUse {
+			unused = append(unused, o.Key)
+		}
+		return nil
+	})
+	return unused, err
 }
 
 func (t *Table) manifests(ctx context.Context, list string) ([]iceberg.ManifestFile, error) {
@@ -444,20 +464,21 @@ func (t *Table) manifests(ctx context.Context, list string) ([]iceberg.ManifestF
 
 // Current returns the location and the content of the newest metadata, for a catalog. The error is
 // objstore.ErrMissing if there is no table yet.
-func Current(ctx context.Context, store objstore.Store) (location string, content []byte, err error) {
-	hint, _, err := store.Read(ctx, hintKey)
+func Current(ctx context.Context, store objstore.Store, name string) (location string, content []byte, err error) {
+	spec := Spec{Name: name}
+	hint, _, err := store.Read(ctx, spec.hintKey())
 	if err != nil {
 		return "", nil, fmt.Errorf("read Iceberg table: %w", err)
 	}
 	version, err := strconv.Atoi(string(hint))
 	if err != nil {
-		return "", nil, fmt.Errorf("read Iceberg table: %s: %w", hintKey, err)
+		return "", nil, fmt.Errorf("read Iceberg table: %s: %w", spec.hintKey(), err)
 	}
-	if content, _, err = store.Read(ctx, metadataKey(version)); err != nil {
+	if content, _, err = store.Read(ctx, spec.metadataKey(version)); err != nil {
 		return "", nil, fmt.Errorf("read Iceberg table: %w", err)
 	}
 	root, err := locationOf(store)
-	return root + metadataKey(version), content, err
+	return root + spec.metadataKey(version), content, err
 }
 
 // locationOf returns the location of an archive as Iceberg writes it, with "/" at the end.
@@ -473,10 +494,10 @@ func locationOf(store objstore.Store) (string, error) {
 	return strings.TrimSuffix(location, "/") + "/", nil
 }
 
-// Columns returns the names of the columns that the files of a table have. The error is objstore.ErrMissing if there is no
+// Columns returns the names of the columns that the files of events have. The error is objstore.ErrMissing if there is no
 // table yet.
 func Columns(ctx context.Context, store objstore.Store) ([]string, error) {
-	_, content, err := Current(ctx, store)
+	_, content, err := Current(ctx, store, Events.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -153,7 +153,10 @@ func (w *writing) manifest(ctx context.Context, key string, files []File) (icebe
 // dataFile describes a file with its partition and the bounds that let engines skip it.
 func (w *writing) dataFile(schema *iceberg.Schema, location string, f *File) (iceberg.DataFile, error) {
 	spec := w.meta.PartitionSpecs[0]
-	partition := map[int]any{spec.Field(0).FieldID: iceberg.Date(segment.Day(f.Oldest))}
+	partition := map[int]any{}
+	if w.table.spec.Time != "" {
+		partition[dayField] = iceberg.Date(segment.Day(f.Oldest))
+	}
 	b, err := iceberg.NewDataFileBuilder(spec, iceberg.EntryContentData, location, iceberg.ParquetFile, partition, nil, nil,
 		f.Rows, f.Bytes)
 	if err != nil {
@@ -165,7 +168,7 @@ func (w *writing) dataFile(schema *iceberg.Schema, location string, f *File) (ic
 			lower[c.ID], upper[c.ID] = low, high
 		}
 	}
-	bound(parquet.TimeColumn, binary.LittleEndian.AppendUint64(nil, uint64(f.Oldest)),
+	bound(w.table.spec.Time, binary.LittleEndian.AppendUint64(nil, uint64(f.Oldest)),
 		binary.LittleEndian.AppendUint64(nil, uint64(f.Last)))
 	if f.Event != "" {
 		bound(parquet.EventColumn, []byte(f.Event), []byte(f.Event))

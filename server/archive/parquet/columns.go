@@ -15,9 +15,10 @@ const (
 	Number      // a double
 	Boolean
 	Timestamp // microseconds, UTC
+	Integer   // 64 bits; not in files of events
 )
 
-// Column describes a column of a file of events.
+// Column describes a column of a file.
 type Column struct {
 	Name     string
 	Type     Type

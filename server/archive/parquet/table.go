@@ -23,31 +23,50 @@ type TableColumn struct {
 // Table writes rows of text as optional columns. Empty texts are null, and so are invalid numbers and times. It holds one row
 // group in memory.
 type Table struct {
-	columns []TableColumn
+	columns []Column
 	w       *parquet.GenericWriter[any]
 	row     parquet.Row
 }
 
 // NewTable starts a file. The columns keep their order.
 func NewTable(out io.Writer, columns []TableColumn) (*Table, error) {
-	group := columnList{Group: parquet.Group{}}
-	for _, c := range columns {
-		if _, twice := group.Group[c.Name]; twice {
+	typed := make([]Column, len(columns))
+	names := map[string]bool{}
+	for i, c := range columns {
+		if names[c.Name] {
 			return nil, fmt.Errorf("duplicate column name %q", c.Name)
 		}
-		node := parquet.Encoded(parquet.String(), &parquet.RLEDictionary)
+		names[c.Name] = true
+		typed[i].Name = c.Name
 		switch {
 		case c.Number:
-			node = parquet.Leaf(parquet.DoubleType)
+			typed[i].Type = Number
 		case c.Time:
+			typed[i].Type = Timestamp
+		}
+	}
+	return Keys(nil).NewTable(out, typed), nil
+}
+
+// NewTable starts a file with columns of different names.
+func (k Keys) NewTable(out io.Writer, columns []Column) *Table {
+	group := columnList{Group: parquet.Group{}}
+	for _, c := range columns {
+		node := parquet.Encoded(parquet.String(), &parquet.RLEDictionary)
+		switch c.Type {
+		case Number:
+			node = parquet.Leaf(parquet.DoubleType)
+		case Integer:
+			node = parquet.Int(64)
+		case Timestamp:
 			node = parquet.Timestamp(parquet.Microsecond)
 		}
 		group.Group[c.Name] = parquet.Optional(node)
 		group.names = append(group.names, c.Name)
 	}
 	w := parquet.NewGenericWriter[any](out, parquet.NewSchema("table", group), parquet.Compression(&zstd.Codec{Level: zstd.SpeedDefault}),
-		parquet.MaxRowsPerRowGroup(groupRows), parquet.CreatedBy(createdBy, "1", ""))
-	return &Table{columns: columns, w: w, row: make(parquet.Row, len(columns))}, nil
+		parquet.MaxRowsPerRowGroup(groupRows), parquet.CreatedBy(createdBy, "1", ""), k.writing())
+	return &Table{columns: columns, w: w, row: make(parquet.Row, len(columns))}
 }
 
 // columnList is a group whose columns keep their order. A parquet.Group sorts them by name.
@@ -71,11 +90,11 @@ func (t *Table) Add(cells []string) error {
 		v, level := parquet.NullValue(), 0
 		switch {
 		case cells[i] == "":
-		case c.Number:
+		case c.Type == Number:
 			if n, err := strconv.ParseFloat(cells[i], 64); err == nil {
 				v, level = parquet.DoubleValue(n), 1
 			}
-		case c.Time:
+		case c.Type == Timestamp:
 			if at, err := time.Parse(time.RFC3339, cells[i]); err == nil {
 				v, level = parquet.Int64Value(at.UnixMicro()), 1
 			}
@@ -84,6 +103,22 @@ func (t *Table) Add(cells []string) error {
 		}
 		t.row[i] = v.Level(0, level, i)
 	}
+	return t.writeRow()
+}
+
+// AddValues writes a row of nil, string, float64 and int64, as the types of the columns demand. Times are microseconds.
+func (t *Table) AddValues(values []any) error {
+	for i, v := range values {
+		if v == nil || v == "" {
+			t.row[i] = parquet.NullValue().Level(0, 0, i)
+		} else {
+			t.row[i] = parquet.ValueOf(v).Level(0, 1, i)
+		}
+	}
+	return t.writeRow()
+}
+
+func (t *Table) writeRow() error {
 	if _, err := t.w.WriteRows([]parquet.Row{t.row}); err != nil {
 		return fmt.Errorf("write table as Parquet: %w", err)
 	}
