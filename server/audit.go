@@ -52,6 +52,7 @@ var auditRules = map[string]auditRule{
 	"POST /api/dlq/replay":                {action: "dead_letter.replay"},
 	"GET /api/erasures/journal":           {action: "deletion.export"},
 	"POST /api/erasures":                  {action: "deletion.create"},
+	"PUT /api/query/engine":               {action: "engine.save"},
 	"PUT /api/retention":                  {action: "retention.save"},
 	"POST /api/exports":                   {action: "export.create"},
 	"POST /api/exports/*/cancel":          {action: "export.cancel"},

@@ -24,7 +24,7 @@ import (
 const notAudited = `
 	POST /api/events, POST /api/events/batch, POST /api/identify, POST /api/alias, GET /s.js, GET /s.*.js,
 	POST /api/schemas/*/check, POST /api/alerts/*/preview, GET /api/query, POST /api/query, GET /api/query/complete,
-	GET /api/query/running, GET /api/sql, GET /api/sql/translate, GET /api/catalog, GET /api/queries, GET /api/queries/*,
+	GET /api/query/running, GET /api/query/engine, GET /api/sql, GET /api/sql/translate, GET /api/catalog, GET /api/queries, GET /api/queries/*,
 	GET /api/analytics/*, GET /api/boards, GET /api/boards/*, GET /api/boards/*/link, GET /api/boards/*/comments,
 	GET /api/annotations, GET /api/features, GET /api/features/*, GET /shared, GET /api/shared, GET /api/shared/result, GET /api/alerts, GET /api/alerts/*,
 	GET /api/channels, GET /api/metrics, GET /api/metrics/*, GET /api/live/metrics, GET /metrics/business,

@@ -137,6 +137,8 @@ func (s *Server) routeTable() []route {
 		{Method: "GET", Path: "/api/query/complete", Name: "complete", Key: auth.Read, Restricted: true, HTTP: s.getComplete},
 		{Method: "POST", Path: "/api/query/persons", Name: "persons", Key: auth.Read, MaxBody: small, HTTP: s.postPersons},
 		{Method: "POST", Path: "/api/query/users", Name: "query_users", Key: auth.Read, MaxBody: small, HTTP: s.postUsers},
+		{Method: "GET", Path: "/api/query/engine", Name: "query_engine", Key: auth.Read, JSON: s.getQueryEngine},
+		{Method: "PUT", Path: "/api/query/engine", Name: "query_engine", Key: auth.Admin, JSON: s.putQueryEngine},
 		{Method: "GET", Path: "/api/query/running", Name: "running", Key: auth.Read, HTTP: s.getRunning},
 		{Method: "GET", Path: "/api/sql", Name: "sql", Key: auth.Read, HTTP: s.getTables},
 		{Method: "GET", Path: "/api/sql/translate", Name: "sql_translate", Key: auth.Read, HTTP: s.getTranslation},

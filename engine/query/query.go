@@ -110,6 +110,9 @@ type Common struct {
 
 func (c *Common) common() *Common { return c }
 
+// CommonOf returns the part that every result has.
+func CommonOf(r Result) *Common { return r.common() }
+
 // Stats is the cost of a query.
 type Stats struct {
 	ElapsedMS     float64 `json:"elapsed_ms"`
@@ -120,6 +123,9 @@ type Stats struct {
 	RowsScanned   int64   `json:"rows_scanned"`
 	BytesRead     int64   `json:"bytes_read"`
 	Cached        bool    `json:"cached,omitempty"` // it was computed for an earlier question
+	// Engine is what answered, if there is a choice. EngineNote says why it is not the one that the project has chosen.
+	Engine     string `json:"engine,omitempty"`
+	EngineNote string `json:"engine_note,omitempty"`
 }
 
 // AsOf describes the data that a result includes. Times are null in an empty store.
@@ -285,6 +291,15 @@ func (e *Engine) Explain(ctx context.Context, q *parser.Query) (*Plan, error) {
 		RowsScanned: stats.RowsScanned, BytesRead: stats.BytesRead, ElapsedMS: stats.ElapsedMS,
 	}
 	return p, p.survey(x)
+}
+
+// AsOf describes a view, for the result that another engine has for a query on it.
+func (e *Engine) AsOf(ctx context.Context, view *engine.View, q *parser.Query) (AsOf, error) {
+	x, err := e.newExec(ctx, q, view)
+	if err != nil {
+		return AsOf{}, err
+	}
+	return x.asOf()
 }
 
 func (x *exec) asOf() (AsOf, error) {

@@ -168,6 +168,7 @@ var DocumentedErrors = []ErrorGroup{
 		{"bad_compatibility", "400", "`compatibility` must be `backward`, `forward`, `full` or `none`."},
 		{"bad_consent", "400", "The consent must map purposes to true or false."},
 		{"bad_erasure", "400", "The deletion request is not valid."},
+		{"bad_engine", "400", "The engine is unknown or not installed on the server, or its limits are not valid."},
 		{"bad_export", "400", "The export is not valid."},
 		{"bad_format", "400", "`format` must be `ndjson`, `csv` or `parquet`."},
 		{"bad_grep", "400", "`grep` must be a list of texts."},

@@ -799,6 +799,33 @@ paths:
                 additionalProperties: false
                 properties: {count: {type: integer, minimum: 0}, users: {type: array, items: {$ref: "#/components/schemas/Person"}}, next: {type: [string, "null"]}}
         default: {$ref: "#/components/responses/Failure"}
+  /api/query/engine:
+    get:
+      operationId: getQueryEngine
+      summary: Show which queries go to another engine
+      description: Needs a read key.
+      responses: &queryEngineResponses
+        "200":
+          description: The setting.
+          content: &queryEngine
+            application/json:
+              schema:
+                type: object
+                required: [engine]
+                additionalProperties: false
+                properties:
+                  engine: {type: string, enum: [spoor, duckdb, clickhouse]}
+                  older_than_days: {type: integer, minimum: 0, description: Queries whose time range begins earlier go to the engine.}
+                  more_than_events: {type: integer, minimum: 0, description: Queries that read more events go to the engine.}
+        default: {$ref: "#/components/responses/Failure"}
+    put:
+      operationId: putQueryEngine
+      summary: Send old or large queries to another engine
+      description: >-
+        Needs an admin key and an archive. Results then have stats.engine, which names the engine that answered, and
+        stats.engine_note if the chosen one could not.
+      requestBody: {required: true, content: *queryEngine}
+      responses: *queryEngineResponses
   /api/query/running:
     get:
       operationId: runningQueries

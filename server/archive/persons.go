@@ -99,6 +99,7 @@ func (t *Archive) personsFile(view *engine.View) (p *Persons, file vfs.File, nam
 // writeIdentity writes a file of persons.
 func writeIdentity(out io.Writer, who *engine.Identity, keys *Keys) (rows int64, err error) {
 	w := parquet.NewPersonWriter(out, keys.Parquet())
+	withTraits := map[string]bool{} // users
 	for n := range uint32(who.Persons()) {
 		if who.Person(n) != n {
 			continue // merged into another person
@@ -107,6 +108,12 @@ func writeIdentity(out io.Writer, who *engine.Identity, keys *Keys) (rows int64,
 		traits := who.Traits(n)
 		if user == nil && len(traits) == 0 {
 			continue // its events contain everything
+		}
+		if user != nil && len(traits) > 0 {
+			if withTraits[string(user)] { // a visitor has signed in since the view was taken
+				traits = nil // in two rows, they would double the user's events in a join
+			}
+			withTraits[string(user)] = true
 		}
 		if err := w.Add(user, anons, event.AppendObject(nil, slices.Clone(traits))); err != nil {
 			return 0, err

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"spoor/internal/encrypted"
 	"spoor/internal/vfs"
 	"spoor/server/archive"
+	"spoor/server/archive/engines"
 	"spoor/server/archive/exports"
 	"spoor/server/jobs"
 )
@@ -20,6 +22,8 @@ import (
 // ArchiveConfig configures the Parquet archive, and the segments that are moved to object storage.
 type ArchiveConfig struct {
 	Store objstore.Store // nil: no archive
+	// Endpoint is that of Store, if it is S3-compatible.
+	Endpoint string
 	// OpenProject opens the store for the archive of another project; nil: only the default one has an archive.
 	OpenProject func(name string) (objstore.Store, error)
 	// Keys encrypt new files; nil: they are not encrypted.
@@ -36,6 +40,7 @@ type ArchiveConfig struct {
 const (
 	archiveWorkDir = "rawtier"
 	exportsWorkDir = "exports"
+	enginesWorkDir = "engines"
 )
 
 // archiveWriter writes the archive and its exports.
@@ -54,7 +59,7 @@ func (c *ArchiveConfig) ofProject(name string) (ArchiveConfig, error) {
 	if err != nil {
 		return ArchiveConfig{}, fmt.Errorf("open the archive of project %s: %w", name, err)
 	}
-	return ArchiveConfig{Store: store, Delay: c.Delay, Keys: c.Keys, CacheBytes: c.CacheBytes / projectCacheShare}, nil
+	return ArchiveConfig{Store: store, Endpoint: c.Endpoint, Delay: c.Delay, Keys: c.Keys, CacheBytes: c.CacheBytes / projectCacheShare}, nil
 }
 
 // open returns nil without an archive.
@@ -84,6 +89,16 @@ func (c *ArchiveConfig) open(node Config, fsys vfs.FS, back *Backend) *archiveWr
 		EraseWithin: node.EraseWithin,
 		Logger:      node.Logger,
 	})
+	back.router = &engines.Router{
+		Store: back.db, Native: back.query, Archive: w.archive, Files: c.Store, Endpoint: c.Endpoint, Now: back.now, Logger: node.Logger,
+	}
+	dir := filepath.Join(node.DataDir, enginesWorkDir)
+	if err := os.RemoveAll(dir); err != nil { // left by a crash
+		node.Logger.Warn("cannot delete temporary files", "error", err)
+	}
+	if _, isEncrypted := fsys.(*encrypted.FS); !isEncrypted && c.Keys == nil {
+		back.router.Dir = dir
+	}
 	return w
 }
 

@@ -21,6 +21,7 @@ import (
 	"spoor/segment"
 	"spoor/server"
 	"spoor/server/api"
+	"spoor/server/archive/engines"
 	"spoor/server/audit"
 )
 
@@ -60,6 +61,8 @@ type Backend struct {
 	backups  *backupErasures // nil without BackupDir
 
 	lastReceived int64 // of the last proposed events; used only by stamp
+
+	router *engines.Router // nil without an archive
 
 	noAuditUntil atomic.Int64 // nodes are too old for the audit log, in nanoseconds since the Unix epoch
 }

@@ -19,11 +19,15 @@ func (b *Backend) Query(ctx context.Context, text string, opt server.QueryOption
 	if err != nil {
 		return nil, queryFailure(err)
 	}
+	run := b.query.Run
+	if b.router != nil {
+		run = b.router.Run
+	}
 	var result any
 	if opt.Explain {
 		result, err = b.query.Explain(ctx, q)
 	} else {
-		result, err = b.query.Run(ctx, q, query.Options{NoCache: opt.NoCache, ID: opt.ID, LeastPersons: opt.LeastPersons})
+		result, err = run(ctx, q, query.Options{NoCache: opt.NoCache, ID: opt.ID, LeastPersons: opt.LeastPersons})
 	}
 	if err != nil {
 		return nil, b.readFailure(err)

@@ -60,7 +60,7 @@ func (f *ArchiveFlags) config(cacheBytes int64) (node.ArchiveConfig, error) {
 	openProject := func(name string) (objstore.Store, error) {
 		return f.ArchivePlace.open(strings.TrimRight(f.Archive, "/") + "/projects/" + name)
 	}
-	return node.ArchiveConfig{Store: store, OpenProject: openProject, Keys: keys, Delay: f.ArchiveDelay, Adopt: f.ArchiveAdopt, CacheBytes: cacheBytes}, nil
+	return node.ArchiveConfig{Store: store, Endpoint: f.ArchivePlace.Endpoint, OpenProject: openProject, Keys: keys, Delay: f.ArchiveDelay, Adopt: f.ArchiveAdopt, CacheBytes: cacheBytes}, nil
 }
 
 // readArchiveKeys returns nil without a file.

@@ -59,6 +59,7 @@ type commands struct {
 	Retention RetentionCmd `cmd:"" group:"govern" help:"Show or change how long events are kept."`
 
 	Doctor     doctorCmd     `cmd:"" group:"server" help:"Check that everything is set up well, and say what to do."`
+	Engine     engineCmd     `cmd:"" group:"server" help:"Show or change which queries go to DuckDB or ClickHouse."`
 	Verify     verifyCmd     `cmd:"" group:"server" help:"Check all data for corruption, or prove that a text is gone."`
 	Backup     backupCmd     `cmd:"" group:"server" help:"Back up data. The server keeps running."`
 	Restore    restoreCmd    `cmd:"" group:"server" help:"Restore a backup into a new data directory."`

@@ -6,9 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"spoor/engine/query/parser"
@@ -100,7 +97,7 @@ func (f *EngineFlags) source(ctx context.Context, d sqlgen.Dialect) (src sqlgen.
 	if err != nil {
 		return src, err
 	}
-	base, err := f.base(d)
+	base, err := engines.Base(f.Archive, f.Endpoint, d)
 	if err != nil {
 		return src, err
 	}
@@ -157,27 +154,4 @@ func (f *EngineFlags) Ask(ctx context.Context, text string) (json.RawMessage, er
 		return nil, err
 	}
 	return json.Marshal(result)
-}
-
-// base returns the URL or path prefix of the archive's files, in the form that the SQL engine
-// expects.
-func (s *EngineFlags) base(d sqlgen.Dialect) (string, error) {
-	rest, isStore := strings.CutPrefix(s.Archive, "s3://")
-	switch {
-	case !isStore:
-		dir, err := filepath.Abs(s.Archive)
-		return dir + "/", err
-	case d == sqlgen.Spark:
-		return "s3a://" + strings.TrimSuffix(rest, "/") + "/", nil
-	case d == sqlgen.DuckDB:
-		return strings.TrimSuffix(s.Archive, "/") + "/", nil
-	case s.Endpoint == "":
-		bucket, prefix, _ := strings.Cut(strings.TrimSuffix(rest, "/"), "/")
-		return strings.TrimSuffix("https://"+bucket+".s3.amazonaws.com/"+prefix, "/") + "/", nil
-	}
-	base, err := url.JoinPath(s.Endpoint, rest)
-	if err != nil {
-		return "", fmt.Errorf("--archive-endpoint: %w", err)
-	}
-	return strings.TrimSuffix(base, "/") + "/", nil
 }

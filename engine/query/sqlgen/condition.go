@@ -149,6 +149,9 @@ func (w *writer) match(e *parser.Match) string {
 	if v.text == "" {
 		return "false"
 	}
+	if e.IgnoreCase || e.Op == parser.Matches {
+		w.caveat = textRules
+	}
 	text, pattern := v.text, e.Text
 	if e.IgnoreCase && e.Op == parser.Matches {
 		pattern = "(?i)" + pattern
@@ -194,6 +197,7 @@ func (w *writer) selection(s *parser.EventSel) string {
 		return matches
 	}
 	w.reach.include(minTime, maxTime)
+	w.usesOrder()
 	name := w.unique("is_first")
 	w.firsts = append(w.firsts, fmt.Sprintf("%s AND row_number() OVER (PARTITION BY %s, %s ORDER BY t, %s, received, %s) = 1 AND %s AS %s",
 		matches, w.person, matches, w.d.name("eventName"), w.d.name("eventId"), w.condition(s.FirstWhere), name))
@@ -256,8 +260,11 @@ func (w *writer) inCohort(e *parser.InCohort) string {
 
 // saved returns the query of a saved cohort.
 func (w *writer) saved(name string) *parser.Query {
-	text, ok := w.src.Cohorts[name]
-	if !ok {
+	text := ""
+	if w.src.Cohort != nil {
+		text = w.src.Cohort(name)
+	}
+	if text == "" {
 		panic(refuse("the saved cohort %q, which is not in the archive", name))
 	}
 	q, err := parser.Parse(text)

@@ -24,6 +24,8 @@ var Dialects = []Dialect{DuckDB, ClickHouse, Spark, Trino}
 type words struct {
 	text, number, integer, boolean, time string // types, which can be null
 
+	settings string // after the statement
+
 	moment     string // a time in UTC, written as 2026-05-01 10:00:00
 	micros     string // microseconds of a timestamp
 	timestamp  string // timestamp of microseconds
@@ -78,7 +80,8 @@ var dialects = map[Dialect]words{
 		group: "nullif(regexp_extract(%s, %s, 1), '')",
 	},
 	ClickHouse: {
-		text: "Nullable(String)", number: "Nullable(Float64)", integer: "Nullable(Int64)", boolean: "Nullable(Bool)", time: "DateTime64(6, 'UTC')",
+		settings: "\nSETTINGS join_use_nulls = 1, group_by_use_nulls = 1, prefer_column_name_to_alias = 1, input_format_parquet_allow_missing_columns = 1",
+		text:     "Nullable(String)", number: "Nullable(Float64)", integer: "Nullable(Int64)", boolean: "Nullable(Bool)", time: "DateTime64(6, 'UTC')",
 		moment:  "toDateTime64('%s', 6, 'UTC')",
 		firstBy: "argMin(%[1]s, tuple(%[2]s)) FILTER (WHERE %[1]s IS NOT NULL)", lastBy: "argMax(%[1]s, tuple(%[2]s)) FILTER (WHERE %[1]s IS NOT NULL)",
 		decoded: "decodeURLComponent(%s)", eachPart: "arrayStringConcat(arrayMap(s -> %[2]s, splitByChar('/', assumeNotNull(%[1]s))), '/')",

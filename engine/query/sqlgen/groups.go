@@ -8,7 +8,13 @@ import (
 )
 
 // arrival is the order of a person's events. Of several at the same time, the first received comes first.
-func (w *writer) arrival() string { return "t, received, " + w.d.name("eventId") }
+func (w *writer) arrival() string {
+	w.usesOrder()
+	return w.someOrder()
+}
+
+// someOrder is arrival where the order of events at the same time does not matter.
+func (w *writer) someOrder() string { return "t, received, " + w.d.name("eventId") }
 
 // by returns the columns by_1, by_2 and so on with the values of the breakdown, and remembers how to read them.
 func (w *writer) by() (columns []string) {

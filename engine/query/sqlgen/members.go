@@ -12,6 +12,7 @@ import (
 
 // list returns the members of a list, each as JSON text.
 func (w *writer) listOf(f *parser.Field) string {
+	w.caveat = listMembers
 	if f.Scope == parser.ScopeUser {
 		v := w.trait(f.Keys)
 		if w.d == ClickHouse {

@@ -9,7 +9,7 @@ import (
 
 // sessionized numbers the sessions of each person, in the column session.
 func (w *writer) sessionized(gap int64) string {
-	order := " OVER (PARTITION BY " + w.person + " ORDER BY " + w.arrival()
+	order := " OVER (PARTITION BY " + w.person + " ORDER BY " + w.someOrder()
 	w.reach.events = nil
 	pauses := w.step("pauses", "", table{columns: []string{"*", w.d.neighbour("lag", "t") + order + ") AS t_before"}, from: w.events})
 	return w.step("sessionized", "a longer pause begins a new session", table{

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +15,8 @@ type Source struct {
 	// Base is the prefix of all keys: /var/archive/ or s3://bucket/prefix/. For ClickHouse an
 	// object store is a URL, https://s3.example.com/bucket/prefix/.
 	Base string
-	// Files are the files of events. Persons is the key of the identity file, or "".
+	// Files are the files of events. Persons is the key of the identity file, or "". A key can also be the absolute path of a
+	// local file.
 	Files   []File
 	Persons string
 
@@ -27,8 +29,8 @@ type Source struct {
 	Columns map[string]bool
 	// IsWide is set if a file can lack the columns of rare fields, so that these must be read from the JSON of the events.
 	IsWide bool
-	// Cohorts are the saved users queries by name.
-	Cohorts map[string]string
+	// Cohort returns the text of a saved users query, or "". It can be nil.
+	Cohort func(name string) string
 	// Through is the time up to which there are events, in microseconds: Spoor's data_through.
 	Through int64
 }
@@ -85,11 +87,11 @@ func (s *script) typeOf(column string) string {
 }
 
 // reading returns an expression that reads Parquet files.
-func (s *script) reading(keys, columns []string) string {
+func (s *script) reading(base string, keys, columns []string) string {
 	if s.d == DuckDB {
 		quoted := make([]string, len(keys))
 		for i, k := range keys {
-			quoted[i] = s.d.quoted(s.src.Base + k)
+			quoted[i] = s.d.quoted(base + k)
 		}
 		return "read_parquet([" + list(quoted) + "], union_by_name = true, hive_partitioning = false)"
 	}
@@ -98,7 +100,7 @@ func (s *script) reading(keys, columns []string) string {
 		fields = append(fields, s.d.name(c)+" "+s.typeOf(c))
 	}
 	function := "file"
-	if strings.Contains(s.src.Base, "://") {
+	if strings.Contains(base, "://") {
 		function = "s3"
 		escaped := make([]string, len(keys))
 		for i, k := range keys {
@@ -111,7 +113,7 @@ func (s *script) reading(keys, columns []string) string {
 		if len(keys) > 1 {
 			glob = "{" + glob + "}"
 		}
-		return fmt.Sprintf("%s(%s, 'Parquet', %s)", function, s.d.quoted(s.src.Base+glob), s.d.quoted(strings.Join(fields, ", ")))
+		return fmt.Sprintf("%s(%s, 'Parquet', %s)", function, s.d.quoted(base+glob), s.d.quoted(strings.Join(fields, ", ")))
 	}
 	if len(keys) <= maxGlob {
 		return read(keys)
@@ -137,16 +139,30 @@ func (s *script) nothing(columns []string) string {
 
 // eventsFrom returns what the events are read from.
 func (s *script) eventsFrom(columns []string) string {
-	files := s.reach.files(s.src.Files)
-	switch {
-	case s.src.EventsTable != "":
+	if s.src.EventsTable != "" {
 		return s.src.EventsTable
-	case len(files) == 0:
+	}
+	var parts, archived []string
+	for _, key := range s.reach.files(s.src.Files) {
+		if filepath.IsAbs(key) {
+			parts = append(parts, s.reading("", []string{key}, columns))
+		} else {
+			archived = append(archived, key)
+		}
+	}
+	if len(archived) > 0 {
+		parts = append(parts, s.reading(s.src.Base, archived, columns))
+	}
+	switch {
+	case len(parts) == 0:
 		return "(" + s.nothing(columns) + ")"
 	case s.d == DuckDB: // a column can be missing in all of these files
-		return "(\n  " + s.nothing(columns) + "\n  UNION ALL BY NAME\n  SELECT * FROM " + s.reading(files, nil) + "\n)"
+		const union = "\n  UNION ALL BY NAME\n  SELECT * FROM "
+		return "(\n  " + s.nothing(columns) + union + strings.Join(parts, union) + "\n)"
+	case len(parts) == 1:
+		return parts[0]
 	}
-	return s.reading(files, columns)
+	return "(SELECT * FROM " + strings.Join(parts, " UNION ALL SELECT * FROM ") + ")"
 }
 
 // personsFrom returns what the identity graph is read from; "" if there is none.
@@ -154,7 +170,11 @@ func (s *script) personsFrom() string {
 	if s.src.PersonsTable != "" || s.src.Persons == "" {
 		return s.src.PersonsTable
 	}
-	return s.reading([]string{s.src.Persons}, []string{"userId", "anonymousId", "traits"})
+	base := s.src.Base
+	if filepath.IsAbs(s.src.Persons) {
+		base = ""
+	}
+	return s.reading(base, []string{s.src.Persons}, []string{"userId", "anonymousId", "traits"})
 }
 
 // A userId and an anonymousId can have the same text, and are two persons then.

@@ -34,6 +34,7 @@ type Translation struct {
 	// rows have both.
 	Previous *Translation
 
+	script       *script
 	keys         []key  // of the breakdown
 	overlaps     bool   // events of a trend can be in several periods
 	counterparts []bool // whether each period has one in the range that a trend compares with
@@ -61,7 +62,7 @@ func translate(q *parser.Query, d Dialect, src *Source, now time.Time, from, to,
 	if err != nil {
 		return nil, err
 	}
-	return &Translation{Query: q, From: from, To: to, SQL: text, keys: w.keys, overlaps: w.overlapping, counterparts: w.counterparts}, nil
+	return &Translation{Query: q, From: from, To: to, SQL: text, script: w.script, keys: w.keys, overlaps: w.overlapping, counterparts: w.counterparts}, nil
 }
 
 // maxClickHouse is the default of max_query_size, in bytes.
@@ -79,7 +80,7 @@ func write(q *parser.Query, d Dialect, src *Source, now time.Time, in Period, en
 			err = failed
 		}
 	}()
-	s := &script{d: d, words: dialects[d], src: src, now: now, columns: map[string]bool{}, cohorts: map[string]string{}}
+	s := &script{d: d, words: dialects[d], src: src, now: now, columns: map[string]bool{}, properties: map[string]bool{}, cohorts: map[string]string{}}
 	s.reach = reach{from: in.From, to: in.To, events: map[string]bool{}}
 	w = s.writer(q, in.From, in.To)
 	w.end = end
@@ -88,11 +89,9 @@ func write(q *parser.Query, d Dialect, src *Source, now time.Time, in Period, en
 	s.steps = slices.Concat(s.baseSteps(), s.steps)
 	date := func(micros int64) string { return time.UnixMicro(micros).UTC().Format(time.RFC3339Nano) }
 	text = fmt.Sprintf("-- %s\n-- Times are microseconds since 1970: %d is %s, and %d is %s.\n%s", q.Resolved(now), in.From, date(in.From), in.To, date(in.To), s.render(last))
-	if d == ClickHouse {
-		text += "\nSETTINGS join_use_nulls = 1, group_by_use_nulls = 1, prefer_column_name_to_alias = 1, input_format_parquet_allow_missing_columns = 1"
-		if len(text) > maxClickHouse {
-			return nil, "", refuse("so many periods, because ClickHouse reads at most %d KiB of SQL; use longer ones or a shorter range", maxClickHouse>>10)
-		}
+	text += s.settings
+	if d == ClickHouse && len(text) > maxClickHouse {
+		return nil, "", refuse("so many periods, because ClickHouse reads at most %d KiB of SQL; use longer ones or a shorter range", maxClickHouse>>10)
 	}
 	return w, text, nil
 }
@@ -101,12 +100,15 @@ func write(q *parser.Query, d Dialect, src *Source, now time.Time, in Period, en
 type script struct {
 	statement
 	words
-	d       Dialect
-	src     *Source
-	now     time.Time
-	reach   reach
-	columns map[string]bool // stored columns in use
-	traits  []trait
+	d          Dialect
+	src        *Source
+	now        time.Time
+	reach      reach
+	columns    map[string]bool // stored columns in use
+	properties map[string]bool // paths in use
+	caveat     string          // see Needs
+	isOrdered  bool            // see Ties
+	traits     []trait
 	// eventColumns and traitColumns are computed columns. Each can use those before.
 	eventColumns, traitColumns []string
 	cohorts                    map[string]string // steps with the persons of a cohort, by its text

@@ -194,7 +194,7 @@ func (t *trend) numbers(measures []*measure, byGroup bool) (name string) {
 		column = column[strings.LastIndexByte(column, ' ')+1:]
 		joined.columns = append(joined.columns, "n."+column+" AS "+column)
 	}
-	for i, part := range parts {
+	for _, part := range parts {
 		same := make([]string, len(keys))
 		for k, key := range keys {
 			same[k] = t.d.nullSafe("n."+key, part+"."+key)
@@ -203,7 +203,6 @@ func (t *trend) numbers(measures []*measure, byGroup bool) (name string) {
 			same = []string{"1 = 1"}
 		}
 		joined.from += "\nLEFT JOIN " + part + " ON " + strings.Join(same, " AND ")
-		_ = i
 	}
 	for _, m := range measures {
 		switch {
@@ -309,6 +308,7 @@ func (w *writer) aggregate(agg parser.Agg, percentile float64, condition, number
 	case parser.AggStddev:
 		return fmt.Sprintf(w.deviation, of)
 	}
+	w.caveat = tiedEvents
 	order := []string{"t", w.d.name("eventName"), "substr(person, 3)", "received", w.d.name("eventId")}
 	if agg == parser.AggLast {
 		return fmt.Sprintf(w.lastBy, of, list(order))

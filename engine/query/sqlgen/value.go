@@ -58,6 +58,7 @@ func (w *writer) stored(f *parser.Field) value {
 
 // property returns the typed columns of a field. Only its JSON also has nulls and lists.
 func (w *writer) property(f *parser.Field) (v value) {
+	w.properties[f.Path] = true
 	column := func(typ string) string {
 		name := w.src.Column(f.Path, typ)
 		if w.src.Columns != nil && !w.src.Columns[name] {
@@ -124,6 +125,7 @@ func (w *writer) join(clause string, columns ...string) {
 // everHad is the first or last value that any event of a person has.
 func (w *writer) everHad(f *parser.Field, v value) value {
 	w.reach = reach{from: minTime, to: maxTime}
+	w.usesOrder()
 	name := w.unique("ever")
 	order := []string{"t", w.d.name("eventName"), "received", w.d.name("eventId")}
 	if f.Person == parser.LatestValue {
@@ -244,12 +246,14 @@ func (w *writer) instant(v value) string {
 
 // timeOf returns the time in a text, null if it is none.
 func (w *writer) timeOf(text string) string {
+	w.caveat = textRules
 	is := func(pattern string) string { return fmt.Sprintf(w.matches, text, w.d.quoted(pattern)) }
 	return fmt.Sprintf("CASE WHEN %s THEN %s WHEN %s THEN %s END", is(zonedTime), fmt.Sprintf(w.zonedTime, text), is(localTime), w.absolute(fmt.Sprintf(w.localTime, text)))
 }
 
 // partOfURL returns the host of a URL, or its path, or its path without numbers and ids.
 func (w *writer) partOfURL(part parser.Func, url string) string {
+	w.caveat = textRules
 	if url == "" {
 		return w.null(w.text)
 	}

@@ -97,7 +97,7 @@ func archived(t *testing.T, w *workload.Workload) sqlgen.Source {
 	require.NoError(t, a.Round(context.Background()))
 	src, err := engines.Source(context.Background(), store, dir+"/")
 	require.NoError(t, err)
-	src.Cohorts = workload.Cohorts
+	src.Cohort = func(name string) string { return workload.Cohorts[name] }
 	return src
 }
 

@@ -28,6 +28,7 @@ type reader struct {
 
 // Reply is what an engine returned for a translated query.
 type Reply struct {
+	Engine   sqlgen.Dialect
 	Rows     [][]any
 	Previous [][]any // of Translation.Previous
 	Elapsed  time.Duration
@@ -222,6 +223,7 @@ func Result(t *sqlgen.Translation, now time.Time, reply Reply) (result query.Res
 func (r *reader) common() query.Common {
 	c := query.Common{Kind: r.q.Kind.String(), Query: r.q.Resolved(r.now)}
 	c.Stats.ElapsedMS = float64(r.reply.Elapsed.Microseconds()) / 1000
+	c.Stats.Engine = string(r.reply.Engine)
 	if r.reply.Through != 0 {
 		through := time.UnixMicro(r.reply.Through).UTC().Format(time.RFC3339Nano)
 		c.AsOf.DataThrough = &through

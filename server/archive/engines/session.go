@@ -34,9 +34,11 @@ var programs = map[sqlgen.Dialect]struct {
 
 // Session is a running engine. It is used by one goroutine.
 type Session struct {
-	dialect sqlgen.Dialect
-	src     sqlgen.Source
-	command []string // runs for each statement, if there is no driver
+	dialect  sqlgen.Dialect
+	src      sqlgen.Source
+	command  []string // runs for each statement, if there is no driver
+	dir      string   // where it runs, and DuckDB puts what does not fit into memory; "" for the current directory
+	maxBytes int64    // memory for a statement; 0 leaves it to the engine
 
 	driver *exec.Cmd
 	in     io.WriteCloser
@@ -56,24 +58,43 @@ func (e *ErrMissing) Error() string {
 	return text
 }
 
-// Start starts an engine in a process of its own.
-func Start(ctx context.Context, d sqlgen.Dialect) (*Session, error) {
+// find returns the command of an engine, or nil if Python has it.
+func find(ctx context.Context, d sqlgen.Dialect) (command []string, err error) {
 	p := programs[d]
-	s := &Session{dialect: d}
 	look := "import importlib.util, sys; sys.exit(importlib.util.find_spec('" + p.python + "') is None)"
-	if err := exec.CommandContext(ctx, "python3", "-c", look).Run(); err != nil {
-		if len(p.command) == 0 {
-			return nil, &ErrMissing{d}
-		}
-		if _, err := exec.LookPath(p.command[0]); err != nil {
-			return nil, &ErrMissing{d}
-		}
-		s.command = p.command
+	if exec.CommandContext(ctx, "python3", "-c", look).Run() == nil {
+		return nil, nil
+	}
+	if len(p.command) == 0 {
+		return nil, &ErrMissing{d}
+	}
+	if _, err := exec.LookPath(p.command[0]); err != nil {
+		return nil, &ErrMissing{d}
+	}
+	return p.command, nil
+}
+
+// CheckInstalled returns ErrMissing if an engine is not installed.
+func CheckInstalled(ctx context.Context, d sqlgen.Dialect) error {
+	_, err := find(ctx, d)
+	return err
+}
+
+// Start starts an engine in a process of its own.
+func Start(ctx context.Context, d sqlgen.Dialect) (*Session, error) { return start(ctx, d, "") }
+
+func start(ctx context.Context, d sqlgen.Dialect, dir string) (*Session, error) {
+	command, err := find(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	s := &Session{dialect: d, command: command, dir: dir}
+	if command != nil {
 		return s, nil
 	}
 	s.driver = exec.CommandContext(ctx, "python3", "-c", driver)
+	s.driver.Dir = dir
 	s.driver.Stderr = &s.errs
-	var err error
 	if s.in, err = s.driver.StdinPipe(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", d, err)
 	}
@@ -101,11 +122,19 @@ func (s *Session) Close() error {
 
 // rows runs a statement.
 func (s *Session) rows(ctx context.Context, sql string) ([][]any, error) {
+	switch {
+	case s.maxBytes == 0:
+	case s.dialect == sqlgen.DuckDB:
+		sql = fmt.Sprintf("SET memory_limit = '%dB';\n%s", s.maxBytes, sql)
+	case s.dialect == sqlgen.ClickHouse: // its statements end with settings
+		sql += fmt.Sprint(", max_memory_usage = ", s.maxBytes)
+	}
 	if s.driver != nil {
 		return s.request(map[string]string{"sql": sql})
 	}
 	cmd := exec.CommandContext(ctx, s.command[0], s.command[1:]...)
 	cmd.Stdin = strings.NewReader(sql + ";\n")
+	cmd.Dir = s.dir
 	cmd.Stderr = &s.errs
 	out, err := cmd.Output()
 	if err != nil {
@@ -163,11 +192,11 @@ func (s *Session) request(request any) ([][]any, error) {
 		return nil, err
 	}
 	if _, err := s.in.Write(append(line, '\n')); err != nil {
-		return nil, fmt.Errorf("%s has ended: %s", s.dialect, tail(s.errs.String()))
+		return nil, s.ended()
 	}
 	text, err := s.out.ReadBytes('\n')
 	if err != nil {
-		return nil, fmt.Errorf("%s has ended: %s", s.dialect, tail(s.errs.String()))
+		return nil, s.ended()
 	}
 	var answer struct {
 		Rows  [][]any
@@ -180,6 +209,12 @@ func (s *Session) request(request any) ([][]any, error) {
 		return nil, fmt.Errorf("%s: %s", s.dialect, answer.Error)
 	}
 	return answer.Rows, nil
+}
+
+// ended says why the driver has ended.
+func (s *Session) ended() error {
+	status := s.driver.Wait() // until then, errs is being written
+	return fmt.Errorf("%s has ended (%v): %s", s.dialect, status, tail(s.errs.String()))
 }
 
 // tail returns the end of what a process reported.
@@ -226,7 +261,7 @@ func (s *Session) Query(ctx context.Context, q *parser.Query, now time.Time) (qu
 		return nil, err
 	}
 	began := time.Now()
-	reply := Reply{Through: s.src.Through}
+	reply := Reply{Engine: s.dialect, Through: s.src.Through}
 	if reply.Rows, err = s.rows(ctx, t.SQL); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/url"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"spoor/engine/objstore"
@@ -30,22 +33,14 @@ func Source(ctx context.Context, store objstore.Store, base string) (sqlgen.Sour
 	received := int64(math.MinInt64)
 	for i := range days {
 		received = max(received, days[i].Received)
-		for k := range days[i].Files {
-			f := &days[i].Files[k]
-			if f.Encryption != "" {
-				return src, errEncrypted
-			}
-			first, err := time.Parse(time.RFC3339Nano, f.MinTime)
-			if err != nil {
-				return src, fmt.Errorf("read manifest of %s: %w", days[i].Date, err)
-			}
-			last, err := time.Parse(time.RFC3339Nano, f.MaxTime)
-			if err != nil {
-				return src, fmt.Errorf("read manifest of %s: %w", days[i].Date, err)
-			}
-			src.Files = append(src.Files, sqlgen.File{Key: f.Key, Event: f.Event, From: first.UnixMicro(), To: last.UnixMicro()})
-			src.Through = max(src.Through, last.UnixMicro())
+		files, err := filesOf(days[i].Files)
+		if err != nil {
+			return src, err
 		}
+		src.Files = append(src.Files, files...)
+	}
+	for _, f := range src.Files {
+		src.Through = max(src.Through, f.To)
 	}
 	src.Through = min(src.Through, received)
 	persons, err := archive.ReadPersons(ctx, store)
@@ -55,9 +50,11 @@ func Source(ctx context.Context, store objstore.Store, base string) (sqlgen.Sour
 	if persons != nil {
 		src.Persons = persons.Key
 	}
-	if src.Cohorts, err = cohorts(ctx, store); err != nil {
+	saved, err := cohorts(ctx, store)
+	if err != nil {
 		return src, err
 	}
+	src.Cohort = func(name string) string { return saved[name] }
 	columns, err := lakehouse.Columns(ctx, store)
 	if errors.Is(err, objstore.ErrMissing) { // written by an earlier version
 		src.IsWide = true
@@ -95,4 +92,43 @@ func cohorts(ctx context.Context, store objstore.Store) (map[string]string, erro
 		}
 		return nil
 	})
+}
+
+func filesOf(archived []archive.File) (files []sqlgen.File, err error) {
+	for i := range archived {
+		f := &archived[i]
+		if f.Encryption != "" {
+			return nil, errEncrypted
+		}
+		first, firstErr := time.Parse(time.RFC3339Nano, f.MinTime)
+		last, lastErr := time.Parse(time.RFC3339Nano, f.MaxTime)
+		if err := errors.Join(firstErr, lastErr); err != nil {
+			return nil, fmt.Errorf("read manifest of %s: %w", f.Key, err)
+		}
+		files = append(files, sqlgen.File{Key: f.Key, Event: f.Event, From: first.UnixMicro(), To: last.UnixMicro()})
+	}
+	return files, nil
+}
+
+// Base returns the URL or path prefix of the archive's files, in the form that the SQL engine
+// expects.
+func Base(place, endpoint string, d sqlgen.Dialect) (string, error) {
+	rest, isStore := strings.CutPrefix(place, "s3://")
+	switch {
+	case !isStore:
+		dir, err := filepath.Abs(place)
+		return dir + "/", err
+	case d == sqlgen.Spark:
+		return "s3a://" + strings.TrimSuffix(rest, "/") + "/", nil
+	case d == sqlgen.DuckDB:
+		return strings.TrimSuffix(place, "/") + "/", nil
+	case endpoint == "":
+		bucket, prefix, _ := strings.Cut(strings.TrimSuffix(rest, "/"), "/")
+		return strings.TrimSuffix("https://"+bucket+".s3.amazonaws.com/"+prefix, "/") + "/", nil
+	}
+	base, err := url.JoinPath(endpoint, rest)
+	if err != nil {
+		return "", fmt.Errorf("--archive-endpoint: %w", err)
+	}
+	return strings.TrimSuffix(base, "/") + "/", nil
 }

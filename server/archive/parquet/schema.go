@@ -88,6 +88,9 @@ type Path struct {
 	Kind batch.Kind
 }
 
+// Column returns the name of the column for such values.
+func (p Path) Column() string { return ColumnName(p.Path, typeOf(p.Kind)) }
+
 // Schema holds the columns of a file.
 type Schema struct {
 	schema *parquet.Schema
@@ -125,7 +128,7 @@ func NewSchema(paths Paths) *Schema {
 	}
 	names := map[string]Path{}
 	for _, p := range chosen {
-		name := ColumnName(p.Path, typeOf(p.Kind))
+		name := p.Column()
 		names[name] = p
 		switch p.Kind {
 		case batch.KindString:

@@ -38,6 +38,8 @@ type envelope struct {
 	Stats    *struct {
 		ElapsedMS   float64 `json:"elapsed_ms"`
 		RowsScanned int64   `json:"rows_scanned"`
+		Engine      string  `json:"engine"`
+		EngineNote  string  `json:"engine_note"`
 	} `json:"stats"`
 	AsOf *struct {
 		DataThrough  string `json:"data_through"`
@@ -168,6 +170,12 @@ func (e *envelope) footer(out io.Writer) error {
 		return nil
 	}
 	line := fmt.Sprintf("%s ms", decimals(e.Stats.ElapsedMS))
+	if e.Stats.Engine != "" {
+		line += " on " + e.Stats.Engine
+	}
+	if e.Stats.EngineNote != "" {
+		line += " (" + e.Stats.EngineNote + ")"
+	}
 	if e.Stats.RowsScanned > 0 {
 		line += fmt.Sprintf(", %s rows", thousands(e.Stats.RowsScanned))
 	}
