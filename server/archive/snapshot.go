@@ -99,6 +99,9 @@ func (t *Archive) checkPersons() error {
 	if err != nil {
 		return err
 	}
+	if len(records) >= engine.MaxErasures {
+		return fmt.Errorf("%w: after %d deletions, it is unknown whether somebody was unlinked", ErrNoSnapshot, engine.MaxErasures)
+	}
 	for i := range records {
 		if kind := records[i].Kind; kind == erasure.Anonymise || kind == erasure.Unlink {
 			return fmt.Errorf("%w: only the server knows the events of people who were anonymised or unlinked", ErrNoSnapshot)

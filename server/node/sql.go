@@ -9,6 +9,7 @@ import (
 
 	"spoor/engine/query/parser"
 	"spoor/engine/query/sql"
+	"spoor/engine/query/sqlgen"
 	"spoor/server"
 )
 
@@ -41,11 +42,11 @@ func (b *Backend) TranslateQuery(text string) (string, error) {
 	if err != nil {
 		return "", queryFailure(err)
 	}
-	statement, err := sql.Translate(q, b.now())
+	t, err := sqlgen.ForServer(q, b.now())
 	if err != nil {
-		return "", b.sqlFailure(err)
+		return "", &server.QueryError{Code: codeSQL, Message: err.Error()}
 	}
-	return statement, nil
+	return t.SQL + "\n", nil
 }
 
 func (b *Backend) sqlFailure(err error) error {

@@ -264,14 +264,18 @@ func (t *translator) addCatalogs(db *sqlite3.Conn) error {
 func (t *translator) describe(table *Table, id int, insert func(string, map[string]any)) {
 	database, user := t.session.database, t.session.user
 	namespace, kind, typeOfTable := publicID, "r", "BASE TABLE"
+	columns := table.shown()
 	if table.Query != "" {
+		probe := &translator{find: t.find, session: t.session, now: t.now}
+		if _, columns = probe.view(table); probe.err != nil {
+			columns = nil // reading it says why
+		}
 		namespace, kind, typeOfTable = savedID, "v", "VIEW"
 		insert("pg_views", map[string]any{"schemaname": table.schema(), "viewname": table.Name, "viewowner": user, "definition": table.Query})
 		insert("information_schema.views", map[string]any{"table_catalog": database, "table_schema": table.schema(), "table_name": table.Name, "view_definition": table.Query})
 	} else {
 		insert("pg_tables", map[string]any{"schemaname": table.schema(), "tablename": table.Name, "tableowner": user, "hasindexes": false})
 	}
-	columns := table.shown()
 	insert("pg_class", map[string]any{
 		"oid": id, "relname": table.Name, "relnamespace": namespace, "reltype": 0, "reloftype": 0, "relowner": ownerID, "relam": 0, "reltablespace": 0, "relpages": 0,
 		"reltuples": -1, "reltoastrelid": 0, "relhasindex": false, "relisshared": false, "relpersistence": "p", "relkind": kind, "relnatts": len(columns), "relchecks": 0, "relhasrules": false,

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"spoor/engine/query/parser"
-	"spoor/engine/query/sql"
 	"spoor/engine/query/sqlgen"
 	"spoor/server/archive/engines"
 	"spoor/tools/internal/client"
@@ -72,11 +71,11 @@ func translate(env *environment, text string) error {
 	if err != nil {
 		return err
 	}
-	statement, err := sql.Translate(q, time.Now())
+	t, err := sqlgen.ForServer(q, time.Now())
 	if err != nil {
 		return err
 	}
-	_, err = io.WriteString(env.Stdout, statement)
+	_, err = io.WriteString(env.Stdout, t.SQL+"\n")
 	return err
 }
 

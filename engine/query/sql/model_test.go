@@ -159,3 +159,5 @@ func TestVirtualTablesAnswerLikeRealOnes(t *testing.T) {
 	}
 	require.Greater(t, succeeded, setting("SPOOR_SQL_STATEMENTS", 300)/2)
 }
+
+func literalText(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

@@ -2,6 +2,7 @@ package sqlgen
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"spoor/engine/query/parser"
@@ -90,6 +91,9 @@ func (w *writer) keyColumns() (columns []string) {
 
 // label makes a text the name of a column.
 func (w *writer) label(text string) string {
+	if w.d == server { // as in its table of events
+		text = strings.ReplaceAll(text, "properties.", "")
+	}
 	text = strings.Map(func(r rune) rune {
 		if r < ' ' {
 			return ' '
@@ -102,8 +106,8 @@ func (w *writer) label(text string) string {
 // sets groups rows by some columns, and with a breakdown by those and the group. Rows for everybody have no place.
 func (w *writer) sets(columns ...string) []string {
 	keys := w.keyNames()
-	if len(keys) == 0 {
-		return columns
+	if len(keys) == 0 || w.d == server {
+		return slices.Concat(columns, keys)
 	}
 	return []string{fmt.Sprintf("GROUPING SETS ((%s), (%s))", list(columns), list(append(append([]string{}, columns...), keys...)))}
 }

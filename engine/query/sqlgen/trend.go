@@ -122,7 +122,10 @@ func (t *trend) numbers(measures []*measure, byGroup bool) (name string) {
 	if byGroup {
 		by, groups = t.by(), t.keyNames()
 	}
-	columns := []string{t.person, "t", "received", t.d.name("eventId"), t.d.name("eventName")}
+	columns := []string{t.person, "t"}
+	if list != nil || slices.ContainsFunc(measures, (*measure).TakesOneEvent) {
+		columns = append(columns, "received", t.d.name("eventId"), t.d.name("eventName"))
+	}
 	columns = append(append(columns, flags...), by...)
 	for _, m := range measures {
 		if m.Agg == parser.AggDistinct {
