@@ -322,3 +322,23 @@ func TestAnExportThatEndsLeavesOrTakesItsFiles(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(b), `"format":"ndjson"`)
 }
+
+func TestExpiredEventsLeaveTheFilesOfExports(t *testing.T) {
+	s, err := objstore.Open(t.TempDir(), objstore.Options{})
+	require.NoError(t, err)
+	w := newWorld(t, s)
+	w.fill(3)
+	w.at(4, 0)
+	w.call(w.x.Create, "", `{"name":"days","format":"parquet","from":"2026-05-01","to":"2026-05-04"}`)
+	w.call(w.x.Create, "", `{"name":"windows","format":"ndjson","from":"2026-05-01","every":"day","window":3}`)
+	w.round()
+	for day, rules := range []erasure.Retention{{Default: 3}, {Default: 3, Events: map[string]int{"view": 2}}} {
+		require.True(t, w.has(fmt.Sprintf(`"e-%d-`, day)))
+		entry, err := engine.RetentionEntry(&rules, w.now)
+		require.NoError(t, err)
+		require.NoError(t, w.log.db.Apply(w.log.db.AppliedIndex()+1, entry).Err)
+		w.round()
+		require.False(t, w.has(fmt.Sprintf(`"e-%d-`, day)))
+	}
+	require.EqualValues(t, 72, w.call(w.x.Get, "days", "").Events)
+}

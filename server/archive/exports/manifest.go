@@ -30,7 +30,9 @@ type Part struct {
 	SHA256 string `json:"sha256"`
 	// Erasures is the log index of the last deletion applied to the file.
 	Erasures uint64 `json:"erasures"`
-	Written  string `json:"written"`
+	// Expired is a hash of the events of the period that had expired when the file was written; "" for none.
+	Expired string `json:"expired,omitempty"`
+	Written string `json:"written"`
 }
 
 // month is a manifest in the store.

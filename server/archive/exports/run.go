@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"spoor/engine"
+	"spoor/engine/erasure"
 	"spoor/engine/objstore"
 	"spoor/internal/vfs"
 	"spoor/segment"
@@ -33,6 +34,7 @@ type Store interface {
 	Document(kind, name string) (governance.Document, bool)
 	Documents(kind string) []governance.Document
 	View() (*engine.View, error)
+	Retention() (erasure.Retention, erasure.Cutoffs, error)
 	Export(ctx context.Context, spec export.Spec, yield func(line []byte) error) error
 	ExportParquet(ctx context.Context, spec export.Spec, w io.Writer) error
 }
@@ -74,6 +76,7 @@ type Exports struct {
 	months   map[string]map[string]*month // by export
 	erasedAt time.Time                    // since when deletions are pending
 	erasedOf uint64                       // the latest pending deletion
+	cutoffs  erasure.Cutoffs              // at the beginning of the round
 	next     int
 }
 
@@ -145,6 +148,9 @@ func (x *Exports) Round(ctx context.Context) error {
 	}
 	erasures, err := x.erasures()
 	if err != nil {
+		return err
+	}
+	if _, x.cutoffs, err = x.store.Retention(); err != nil {
 		return err
 	}
 	switch {
@@ -234,10 +240,8 @@ func (x *Exports) step(ctx context.Context, name string, erasures uint64, erasin
 			return false, err
 		}
 	}
-	if erasing {
-		if did, err := x.erase(ctx, name, p, erasures); did || err != nil {
-			return did, err
-		}
+	if did, err := x.erase(ctx, name, p, erasures, erasing); did || err != nil {
+		return did, err
 	}
 	if d.State != "" {
 		return false, nil
@@ -363,7 +367,7 @@ func (x *Exports) write(whole context.Context, name string, p *plan, w *period, 
 	sum := hex.EncodeToString(h.Sum(nil))
 	part := Part{
 		Period: w.name, From: w.from.Format(time.RFC3339), To: w.to.Format(time.RFC3339), Rows: rows, Bytes: f.Size(),
-		SHA256: sum, Erasures: erasures,
+		SHA256: sum, Erasures: erasures, Expired: x.expired(w.from, w.to),
 		Key: w.dir(name) + "part-" + sum[:shaInName] + "." + p.Format, Written: x.opts.Now().UTC().Format(time.RFC3339),
 	}
 	if old != nil && old.Key == part.Key {
@@ -443,25 +447,40 @@ func (x *Exports) commit(ctx context.Context, name string, part Part) error {
 	return nil
 }
 
-// erase applies deletions to the first file that needs it, by writing it again from the store.
-func (x *Exports) erase(ctx context.Context, name string, p *plan, erasures uint64) (did bool, err error) {
+// erase applies the retention, and deletions if it is time, to the first file that needs it, by writing it again from the store.
+func (x *Exports) erase(ctx context.Context, name string, p *plan, erasures uint64, erasing bool) (did bool, err error) {
 	for _, key := range slices.Sorted(maps.Keys(x.months[name])) {
 		m := x.months[name][key]
 		for i := range m.Parts {
 			old := m.Parts[i]
-			if old.Erasures == erasures {
-				continue
-			}
 			from, ferr := time.Parse(time.RFC3339, old.From)
 			to, terr := time.Parse(time.RFC3339, old.To)
 			if err := errors.Join(ferr, terr); err != nil {
 				return false, fmt.Errorf("read %s: %w", manifestKey(name, key), err)
+			}
+			isErased := !erasing || old.Erasures == erasures
+			if isErased && old.Expired == x.expired(from, to) {
+				continue
 			}
 			return true, x.write(ctx, name, p, &period{name: old.Period, from: from, to: to}, &old, erasures, i,
 				len(m.Parts))
 		}
 	}
 	return false, nil
+}
+
+// expired returns Part.Expired for a period.
+func (x *Exports) expired(from, to time.Time) string {
+	first, end := segment.Day(from.UnixMicro()), segment.Day(to.UnixMicro()-1)+1
+	if x.cutoffs.Last() <= first {
+		return ""
+	}
+	within := func(cutoff int32) int32 { return min(max(cutoff, first), end) }
+	events := map[string]int32{}
+	for name, cutoff := range x.cutoffs.Events {
+		events[name] = within(cutoff)
+	}
+	return archive.SumOf(fmt.Append(nil, within(x.cutoffs.Default), events))[:shaInName]
 }
 
 // sweep deletes files that no manifest names, left over from interrupted attempts.
