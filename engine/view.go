@@ -270,6 +270,25 @@ func (v *View) Left(s *segment.Section) (rows scan.Bits, n int, err error) {
 	return rows, rows.Count(), err
 }
 
+// EachDeletedID calls f with the eventIds in a section that count as duplicates although their events are deleted.
+func (v *View) EachDeletedID(s *segment.Section, f func(id []byte) (more bool)) error {
+	d, err := v.erased.set.Drop(s, v.erased.files[s.Reader()], scan.NewWorker(scan.Persons{}, v.Identity))
+	if err != nil || d.Forgotten || d.Rows == nil && !s.Erased() {
+		return err
+	}
+	var id []byte
+	for row := range s.Rows() {
+		isDeleted := s.Erased() || d.Rows.Has(row) && (d.Moved == nil || !d.Moved.Has(row))
+		if !isDeleted {
+			continue
+		}
+		if id, err = s.Reader().AppendID(id[:0], s.FirstRow()+row); err != nil || !f(id) {
+			return err
+		}
+	}
+	return nil
+}
+
 // Erasures returns the log index of the last deletion in the view, or 0.
 func (v *View) Erasures() uint64 { return v.erased.set.Last() }
 

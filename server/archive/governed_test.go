@@ -136,3 +136,21 @@ func TestADamagedPartIsAnError(t *testing.T) {
 	require.ErrorIs(t, err, archive.ErrDamaged)
 	require.ErrorContains(t, err, g.Documents.Key)
 }
+
+func TestTheIDsOfDeletedEventsAreArchivedBeforeAndAfterCompaction(t *testing.T) {
+	w := newWorld(t, directory(t))
+	for _, user := range []string{"first", "second", "kept"} {
+		w.send("", `{"eventId":"of-%s","eventName":"view","userId":%[1]q,"timestamp":"2026-05-01T10:00:00Z"}`, user)
+	}
+	none := func(_, _ string) bool { return false }
+	w.erase(&erasure.Request{Kind: erasure.History, User: "first"}, none)
+	_, err := w.db.Checkpoint(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, w.db.Compact(t.Context()))
+	w.erase(&erasure.Request{Kind: erasure.History, User: "second"}, none)
+	w.round()
+	deleted := w.governance().Deleted
+	require.EqualValues(t, 2, deleted.Rows)
+	require.Contains(t, string(w.read(deleted.Key)), "of-first")
+	require.Contains(t, string(w.read(deleted.Key)), "of-second")
+}

@@ -11,7 +11,7 @@
 //	manifest/erased.json, manifest/persons.json        see Erased and Persons
 //	persons/persons-SHA.parquet                        identity graph and traits
 //	manifest/governance.json                           settings for a restored store, see Governance
-//	governance/documents-SHA.ndjson, refused-, letters-
+//	governance/documents-SHA.ndjson, refused-, letters-, deleted-
 //	events/date=2026-05-01/hour=13/event=E/source=S/base-SHA.parquet
 //	events/date=2026-05-01/hour=all/event=_rest/source=_rest/late-SHA.parquet
 //	events/metadata/                                   the same files as an Iceberg table, see package lakehouse

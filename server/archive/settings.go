@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -42,7 +43,8 @@ type Governance struct {
 	Version   int                `json:"version"`
 	Documents Part               `json:"documents"`
 	Refused   Part               `json:"refused"`
-	Letters   Part               `json:"letters"` // compressed with zstd
+	Letters   Part               `json:"letters"`          // compressed with zstd
+	Deleted   Part               `json:"deleted,omitzero"` // eventIds; absent until something is deleted
 	Retention metadata.Retention `json:"retention"`
 	Through   uint64             `json:"through"`
 	Erasures  uint64             `json:"erasures"`
@@ -183,11 +185,19 @@ func (t *Archive) writeGoverned(ctx context.Context, from Governs, through, eras
 		}
 		next.LettersAt, changed = stamp(now), true
 	}
+	if erasures != 0 && (erasing || have.Deleted.Key == "") { // when events leave their files
+		if next.Deleted, err = t.part(ctx, "deleted-", ".ndjson", func(w io.Writer) (int64, error) {
+			return t.writeDeletedIDs(ctx, w)
+		}, have.Deleted); err != nil {
+			return err
+		}
+		changed = true
+	}
 	if !changed {
 		return nil
 	}
 	same := have.version != "" && next.Documents == have.Documents && next.Refused == have.Refused &&
-		next.Letters == have.Letters &&
+		next.Letters == have.Letters && next.Deleted == have.Deleted &&
 		next.Erasures == erasures && fmt.Sprint(next.Retention) == fmt.Sprint(have.Retention)
 	if same {
 		*have = next
@@ -197,7 +207,7 @@ func (t *Archive) writeGoverned(ctx context.Context, from Governs, through, eras
 	next.Through = through
 	next.Erasures = erasures
 	next.At = stamp(now)
-	old := []string{have.Documents.Key, have.Refused.Key, have.Letters.Key}
+	old := []string{have.Documents.Key, have.Refused.Key, have.Letters.Key, have.Deleted.Key}
 	if next.version, err = replaceJSON(ctx, t.store, governanceKey, next.Governance, have.version); err != nil {
 		t.days = nil
 		return err
@@ -220,7 +230,7 @@ func sumOfLetters(letters *deadletter.Store) (sum uint64) {
 }
 
 func (g *Governance) names(key string) bool {
-	return key != "" && (key == g.Documents.Key || key == g.Refused.Key || key == g.Letters.Key)
+	return key != "" && slices.Contains([]string{g.Documents.Key, g.Refused.Key, g.Letters.Key, g.Deleted.Key}, key)
 }
 
 // part writes a file of Governance unless it is unchanged.

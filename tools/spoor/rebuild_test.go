@@ -57,6 +57,9 @@ func TestARebuiltStoreIsRuledAsTheOneBefore(t *testing.T) {
 	status, refused := s.ask("", "POST", "/api/events", `{"eventId":"dead-1","eventName":"purchase","userId":"bob","timestamp":"2026-05-04T10:00:00Z","properties":{"price":"dear"}}`)
 	require.Equal(t, 400, status, refused)
 	require.Contains(t, refused, `"deadLetter":true`)
+	const mistake = `{"eventId":"oops-1","eventName":"oops","userId":"bob"}`
+	s.must("", "POST", "/api/events", mistake)
+	s.must("", "POST", "/api/erasures", `{"kind":"events","events":["oops"]}`)
 	s.must("", "POST", "/api/erasures", `{"kind":"person","user":"ada"}`)
 	s.must("", "PUT", "/api/retention", `{"default":0,"events":{"rumour":30},"dedupe":300}`)
 	var made struct{ ID, Key string }
@@ -101,6 +104,7 @@ func TestARebuiltStoreIsRuledAsTheOneBefore(t *testing.T) {
 	require.Contains(t, out, "3 accepted, 0 duplicates, 0 rejected")
 	require.Equal(t, want, ruled(s))
 
+	require.Contains(t, s.must(admin, "POST", "/api/events/batch", "["+mistake+"]"), `"duplicates":1`, "a deleted event does not come back")
 	status, answer := s.ask(web, "POST", "/api/events", lines[0])
 	require.Equal(t, 400, status, answer)
 	require.Contains(t, answer, "person_erased", "an old event of whom an erasure took")

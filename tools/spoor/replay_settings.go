@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
+	"time"
 
 	"spoor/engine/erasure"
 	"spoor/server/archive"
@@ -34,6 +37,9 @@ func (r *archiveReplay) behind(ctx context.Context, g *archive.Governance, done 
 	if !r.config.Rebuild {
 		return nil
 	}
+	if err := r.deletedIDs(ctx, &g.Deleted, done); err != nil {
+		return fmt.Errorf("restore the eventIds of deleted events: %w", err)
+	}
 	nothing := erasure.Cutoffs{Default: erasure.NoCutoff}
 	if k := &g.Retention; k.Rules.Default != 0 || len(k.Rules.Events) > 0 || k.Rules.Dedupe != 0 ||
 		!k.Cutoffs.Equal(nothing) {
@@ -47,6 +53,49 @@ func (r *archiveReplay) behind(ctx context.Context, g *archive.Governance, done 
 	}
 	return r.part(ctx, &g.Documents, metadata.OfDocuments, "?keys", done,
 		func(l *metadata.Line) bool { return l.Document.Kind == auth.DocumentKind })
+}
+
+// deletedEvent is the name and the anonymousId of events that stand for deleted ones.
+const deletedEvent = "$deleted"
+
+// deletedIDs makes the server treat deleted events as duplicates, as the lost one did. A store remembers the ids of what it
+// deletes, so this stores an empty event for each id, and deletes them.
+func (r *archiveReplay) deletedIDs(ctx context.Context, p *archive.Part, done map[string]bool) error {
+	if p.Rows == 0 || done[p.Key] {
+		return nil
+	}
+	err := r.sending(ctx, 1, eventsPath, func(add func([]byte) error) error {
+		return archive.OpenPart(ctx, r.store, p, metadata.OfDeleted, r.config.Keys, func(line []byte) error {
+			return addEmptyEvents(line, add)
+		})
+	}, func(*client.Ingested, int) {})
+	if err != nil {
+		return err
+	}
+	request := fmt.Appendf(nil, `{"kind":"events","events":[%q],"reference":"spoor replay"}`, deletedEvent)
+	if _, err := r.client.Call(ctx, http.MethodPost, "/api/erasures", nil, request); err != nil {
+		return err
+	}
+	return remember(r.config.Resume, p.Key)
+}
+
+func addEmptyEvents(line []byte, add func([]byte) error) error {
+	var deleted metadata.Deleted
+	if err := json.Unmarshal(line, &deleted); err != nil {
+		return err
+	}
+	at := deleted.Date + "T00:00:00Z"
+	received := min(at, time.Now().UTC().Format(time.DateOnly)+"T00:00:00Z") // some clocks are ahead
+	for _, id := range deleted.IDs {
+		event, err := json.Marshal(map[string]string{"eventId": id, "eventName": deletedEvent, "anonymousId": deletedEvent, "timestamp": at, "receivedAt": received})
+		if err == nil {
+			err = add(event)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // part sends the wanted lines of a file, or all of them if want is nil. It records completion under

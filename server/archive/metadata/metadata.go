@@ -38,6 +38,7 @@ const (
 	OfDocuments = "documents"
 	OfRefused   = "refused"
 	OfLetters   = "letters"
+	OfDeleted   = "deleted" // its lines are Deleted, which only spoor replay reads
 )
 
 // Kinds are the kinds of documents to restore, in this order. Secrets and everything that belongs
@@ -192,6 +193,31 @@ func WriteLetters(w io.Writer, all *deadletter.Store) (rows int64, err error) {
 		}
 	})
 	return f.rows, errors.Join(rerr, err)
+}
+
+// Deleted are eventIds of deleted events of a day.
+type Deleted struct {
+	Date string   `json:"date"`
+	IDs  []string `json:"eventIds"`
+}
+
+// DeletedFile is a file of eventIds being written.
+type DeletedFile struct{ lines *json.Encoder }
+
+// BeginDeleted writes the header.
+func BeginDeleted(w io.Writer) (DeletedFile, error) {
+	_, err := begin(w, OfDeleted)
+	return DeletedFile{json.NewEncoder(w)}, err
+}
+
+// Add writes eventIds of a day.
+func (f DeletedFile) Add(date string, ids []string) error {
+	for chunk := range slices.Chunk(ids, refusedALine) {
+		if err := f.lines.Encode(Deleted{date, chunk}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Each calls f with the lines of a file after its header. f must not keep them.
