@@ -3,6 +3,7 @@ package encoding
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 )
 
 // Encodings of a float lane:
@@ -23,40 +24,30 @@ var pow10 = [maxScale + 1]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9
 
 // AppendFloats appends vals, which must not contain NaN. scratch is reusable memory.
 func AppendFloats(dst []byte, vals []float64, scratch *[]int64) []byte {
-	scale, ok := decimalScale(vals)
-	if !ok {
-		dst = append(dst, floatRaw)
-		for _, v := range vals {
-			dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(v))
+	*scratch = slices.Grow((*scratch)[:0], len(vals))[:len(vals)]
+	for scale, factor := range pow10 {
+		if toDecimals(*scratch, vals, factor) {
+			return AppendLane(append(dst, floatDecimal, byte(scale)), *scratch, true)
 		}
-		return dst
 	}
-	ints := (*scratch)[:0]
+	dst = append(dst, floatRaw)
 	for _, v := range vals {
-		ints = append(ints, int64(math.Round(v*pow10[scale])))
+		dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(v))
 	}
-	*scratch = ints
-	dst = append(dst, floatDecimal, byte(scale))
-	return AppendLane(dst, ints, true)
+	return dst
 }
 
-// decimalScale returns the smallest scale at which every value is an exact integer.
-func decimalScale(vals []float64) (scale int, ok bool) {
-	for _, v := range vals {
-		for {
-			scaled := math.Round(v * pow10[scale])
-			if math.Abs(scaled) > 1<<53 {
-				return 0, false
-			}
-			if scaled/pow10[scale] == v {
-				break
-			}
-			if scale++; scale > maxScale {
-				return 0, false
-			}
+// toDecimals writes the values times a power of ten to dst, and reports whether all of them can be restored. A value that
+// is exact with one factor can be too large for the next, so each factor must be tried on all values.
+func toDecimals(dst []int64, vals []float64, factor float64) bool {
+	for i, v := range vals {
+		scaled := math.Round(v * factor)
+		if math.Abs(scaled) > 1<<53 || scaled/factor != v {
+			return false
 		}
+		dst[i] = int64(scaled)
 	}
-	return scale, true
+	return true
 }
 
 // ReadFloats reads a lane of len(dst) values. scratch is reusable memory.

@@ -80,3 +80,22 @@ func FuzzRangesOfNumbersAgreeWithReading(f *testing.F) {
 		}
 	})
 }
+
+// One property can hold a time in milliseconds in one event and a fraction in the next.
+func TestLargeNumbersKeepTheirValueBesideFractions(t *testing.T) {
+	r := rand.New(rand.NewPCG(25, 26))
+	lanes := [][]float64{{1766625624123, 0.1234567}, {1<<53 - 1, 0.5}}
+	for range 20_000 {
+		vals := make([]float64, 2+r.IntN(3))
+		for i := range vals {
+			vals[i] = float64(r.Int64N(2<<r.IntN(54))-3) / pow10[r.IntN(len(pow10))]
+		}
+		lanes = append(lanes, vals)
+	}
+	var scratch []int64
+	for _, vals := range lanes {
+		got := make([]float64, len(vals))
+		require.NoError(t, ReadFloats(NewLane(AppendFloats(nil, vals, &scratch)), got, &scratch))
+		require.Equal(t, vals, got)
+	}
+}
