@@ -318,6 +318,9 @@ func (x *exec) cacheKey() string {
 		key = fmt.Appendf(key, " %d", x.view.DataThrough)
 	}
 	reach := x.reach()
+	if strings.Contains(text, "first time") { // any earlier event can be the first
+		reach.From = math.MinInt64
+	}
 	for _, r := range x.view.Segments {
 		near := false
 		r.Days(func(day int32, _ []segment.Section) {

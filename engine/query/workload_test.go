@@ -45,11 +45,7 @@ func TestEngineMatchesOracleOnWorkloads(t *testing.T) {
 		limits := query.DefaultLimits()
 		limits.Workers, limits.Rows = 1+r.Intn(4), 1+r.Intn(60)
 		e := query.New(db, limits, func() time.Time { return time.UnixMicro(w.Now) })
-		for _, name := range slices.Sorted(maps.Keys(workload.Cohorts)) {
-			value, err := json.Marshal(query.Saved{Kind: "users", Query: workload.Cohorts[name]})
-			require.NoError(t, err)
-			db.Apply(db.AppliedIndex()+1, engine.PutEntry(query.QueryDocument, name, value))
-		}
+		saveCohorts(t, db)
 		var texts []string
 		for range queries {
 			texts = append(texts, workload.Query(r, w))
@@ -88,6 +84,70 @@ func TestEngineMatchesOracleOnWorkloads(t *testing.T) {
 		}
 	}
 	require.LessOrEqual(t, skipped, 1+worlds*9/10)
+}
+
+// Each event gets a file of its own, so that most of them arrive outside the days that a query asks for.
+func TestCachedResultsChangeWithEveryEventThatTheyDependOn(t *testing.T) {
+	if race.Enabled {
+		t.Skip("slow with the race detector")
+	}
+	worlds := 3
+	if n, err := strconv.Atoi(os.Getenv("SPOOR_ORACLE_WORLDS")); err == nil {
+		worlds = n
+	}
+	for seed := range int64(worlds) {
+		r := rand.New(rand.NewSource(seed))
+		w := workload.Random(r, workload.Size{Persons: 2, Events: 25})
+		db := openStore(t)
+		saveCohorts(t, db)
+		e := query.New(db, query.DefaultLimits(), func() time.Time { return time.UnixMicro(w.Now) })
+		queries := make([]*parser.Query, 60)
+		for i := range queries {
+			var err error
+			queries[i], err = parser.Parse(workload.Query(r, w))
+			require.NoError(t, err)
+		}
+		run := func(q *parser.Query, opt query.Options) map[string]any {
+			result, err := e.Run(t.Context(), q, opt)
+			require.NoError(t, err)
+			return plain(t, result)
+		}
+		for _, b := range w.Batches {
+			events := b.Events
+			for _, i := range r.Perm(len(events)) {
+				b.Events = events[i : i+1]
+				workload.Apply(t, db, &b)
+				_, err := db.Checkpoint(t.Context())
+				require.NoError(t, err)
+				for _, q := range queries {
+					require.Empty(t, difference("", run(q, query.Options{NoCache: true}), run(q, query.Options{})), "workload %d: %s", seed, q)
+				}
+			}
+		}
+	}
+}
+
+func TestImportedHistoryChangesWhatHappenedForTheFirstTime(t *testing.T) {
+	db := openStore(t)
+	e := query.New(db, query.DefaultLimits(), time.Now)
+	firstInMayAfter := func(day string) int {
+		load(t, db, [][]byte{[]byte(`{"eventId":"` + day + `","userId":"u","eventName":"a","timestamp":"` + day + `T12:00:00Z"}`)}, 1)
+		_, err := db.Checkpoint(t.Context())
+		require.NoError(t, err)
+		result, err := e.Query(t.Context(), "top eventName of a first time from 2026-05-01 to 2026-06-01")
+		require.NoError(t, err)
+		return len(result.(*query.TopResult).Values)
+	}
+	require.Equal(t, 1, firstInMayAfter("2026-05-10"))
+	require.Equal(t, 0, firstInMayAfter("2026-01-10"))
+}
+
+func saveCohorts(t *testing.T, db *engine.DB) {
+	for _, name := range slices.Sorted(maps.Keys(workload.Cohorts)) {
+		value, err := json.Marshal(query.Saved{Kind: "users", Query: workload.Cohorts[name]})
+		require.NoError(t, err)
+		db.Apply(db.AppliedIndex()+1, engine.PutEntry(query.QueryDocument, name, value))
+	}
 }
 
 // ambiguous reports whether persons who were merged only later have events of one
