@@ -46,7 +46,7 @@ type Config struct {
 // Limits of a Config.
 const (
 	MaxBatch       = 10_000
-	MaxConnections = 1_024
+	MaxConnections = 10_000
 )
 
 // Run runs the benchmark and removes the directories that it created.
@@ -80,17 +80,22 @@ type measurement struct {
 	c      Config
 	dir    string
 	data   string
-	src    *source
+	src    batches
 	report *Report
 }
 
-func (m *measurement) source(ctx context.Context) (*source, error) {
+func (m *measurement) source(ctx context.Context) (batches, error) {
 	if m.c.From != "" {
 		m.c.Progress("reading " + m.c.From)
-		return index(m.c.From, m.c.Batch)
+		s, err := index(m.c.From, m.c.Batch)
+		return &pass{source: s}, err
+	}
+	if m.c.Workload.Events > MaxFileEvents {
+		return newStream(m.c.Workload, m.c.Batch)
 	}
 	m.c.Progress("making events")
-	return generate(ctx, filepath.Join(m.dir, "events.ndjson"), m.c.Workload, m.c.Batch)
+	s, err := generate(ctx, filepath.Join(m.dir, "events.ndjson"), m.c.Workload, m.c.Batch)
+	return &pass{source: s}, err
 }
 
 // remote measures a running server from the client's side.
@@ -179,7 +184,7 @@ func (m *measurement) crash(ctx context.Context, p **process.Server) error {
 	if err != nil {
 		return err
 	}
-	l := &loader{address: (*p).Address, key: m.c.Key, src: more}
+	l := &loader{address: (*p).Address, key: m.c.Key, src: &pass{source: more}}
 	if _, err := l.run(ctx, m.c.Connections); err != nil {
 		return err
 	}
@@ -197,7 +202,7 @@ func (m *measurement) crash(ctx context.Context, p **process.Server) error {
 		m.report.ReadKilled = u.Read
 	}
 	// Every acknowledged event must be a duplicate now.
-	l = &loader{address: next.Address, key: m.c.Key, src: more}
+	l = &loader{address: next.Address, key: m.c.Key, src: &pass{source: more}}
 	again, err := l.run(ctx, m.c.Connections)
 	if err != nil {
 		return err
@@ -208,7 +213,7 @@ func (m *measurement) crash(ctx context.Context, p **process.Server) error {
 	return nil
 }
 
-func (m *measurement) load(ctx context.Context, address string, s *source) error {
+func (m *measurement) load(ctx context.Context, address string, s batches) error {
 	m.c.Progress("loading")
 	before, known := process.UsageOf("self")
 	begin := time.Now()
@@ -226,12 +231,12 @@ func (m *measurement) load(ctx context.Context, address string, s *source) error
 		}
 		r.LoaderCPU = (after.CPU - before.CPU).Seconds()
 	}
-	r.Events = s.total
+	r.Events = sums.accepted + sums.duplicates + sums.rejected
 	r.Accepted = sums.accepted
 	r.Duplicates = sums.duplicates
 	r.Rejected = sums.rejected
 	r.Retries = sums.retries
-	r.EventsPerSecond = float64(s.total) / r.LoadSeconds
+	r.EventsPerSecond = float64(r.Events) / r.LoadSeconds
 	r.LatencyP50 = sums.quantile(0.5).Seconds()
 	r.LatencyP99 = sums.quantile(0.99).Seconds()
 	r.LatencyMax = sums.quantile(1).Seconds()

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,21 +10,29 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"slices"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
+
+// batches are the events to send. Each connection opens a reader, and each batch goes to one of them.
+type batches interface {
+	open() (batchReader, error)
+}
+
+type batchReader interface {
+	// next moves on to another batch and returns its size; no events after the last.
+	next() (bytes int64, events int)
+	// WriterTo writes the current batch, as often as it is called.
+	io.WriterTo
+	io.Closer
+}
 
 // loader sends the batches of a source over several connections.
 type loader struct {
 	address string // host:port of the server
 	key     string
-	src     *source
-	next    atomic.Int64 // index of the next batch
-	done    atomic.Int64 // acknowledged events
+	src     batches
 
 	mu   sync.Mutex
 	sums loaded
@@ -69,11 +78,11 @@ func (l *loader) run(ctx context.Context, connections int) (loaded, error) {
 
 // send sends batches over one connection, one at a time.
 func (l *loader) send(ctx context.Context) error {
-	f, err := os.Open(l.src.path) // has a file position of its own
+	reader, err := l.src.open()
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }()
+	defer func() { _ = reader.Close() }()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", l.address)
 	if err != nil {
 		return err
@@ -81,18 +90,14 @@ func (l *loader) send(ctx context.Context) error {
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 
-	in := bufio.NewReader(conn)
+	c := &connection{loader: l, conn: conn, in: bufio.NewReader(conn), reader: reader}
 	var sums loaded
-	for {
-		i := int(l.next.Add(1) - 1)
-		if i >= len(l.src.ends) {
-			break
-		}
-		if err := l.batch(ctx, conn, in, f, i, &sums); err != nil {
+	for size, events := reader.next(); events > 0; size, events = reader.next() {
+		if err := c.batch(ctx, size, events, &sums); err != nil {
 			if ctx.Err() != nil {
 				err = ctx.Err()
 			}
-			return fmt.Errorf("send batch %d: %w", i, err)
+			return fmt.Errorf("send a batch: %w", err)
 		}
 	}
 	l.mu.Lock()
@@ -105,12 +110,20 @@ func (l *loader) send(ctx context.Context) error {
 	return nil
 }
 
-// batch sends a batch until the server accepts it.
-func (l *loader) batch(ctx context.Context, conn net.Conn, in *bufio.Reader, f *os.File, i int, sums *loaded) error {
-	from, to, events := l.src.batch(i)
+// connection is one of the connections of a loader.
+type connection struct {
+	*loader
+	conn    net.Conn
+	in      *bufio.Reader
+	reader  batchReader
+	request bytes.Buffer
+}
+
+// batch sends the current batch until the server accepts it.
+func (c *connection) batch(ctx context.Context, size int64, events int, sums *loaded) error {
 	for range maxTries {
 		begin := time.Now()
-		status, body, err := l.post(conn, in, f, from, to)
+		status, body, err := c.post(size)
 		if err != nil {
 			return err
 		}
@@ -138,33 +151,39 @@ func (l *loader) batch(ctx context.Context, conn net.Conn, in *bufio.Reader, f *
 		sums.accepted += answer.Accepted
 		sums.duplicates += answer.Duplicates
 		sums.rejected += int64(len(answer.Rejected))
-		l.done.Add(int64(events))
 		return nil
 	}
 	return fmt.Errorf("the server was overloaded %d times", maxTries)
 }
 
-// post sends the range [from, to) of f as a request body, using sendfile(2) where the system has
-// it.
-func (l *loader) post(conn net.Conn, in *bufio.Reader, f *os.File, from,
-	to int64,
-) (status int, body []byte, err error) {
-	var head strings.Builder
-	fmt.Fprintf(&head, "POST /api/events/batch HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n", l.address, to-from)
-	if l.key != "" {
-		fmt.Fprintf(&head, "Authorization: Bearer %s\r\n", l.key)
+// smallBody is up to how many bytes a body is sent in one packet with the header, as HTTP clients do.
+const smallBody = 8 << 10
+
+// writeRequest sends the current batch, which has size bytes.
+func (c *connection) writeRequest(size int64) error {
+	fmt.Fprintf(&c.request, "POST /api/events/batch HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n", c.address, size)
+	if c.key != "" {
+		fmt.Fprintf(&c.request, "Authorization: Bearer %s\r\n", c.key)
 	}
-	head.WriteString("\r\n")
-	if _, err := io.WriteString(conn, head.String()); err != nil {
+	c.request.WriteString("\r\n")
+	if size <= smallBody {
+		if _, err := c.reader.WriteTo(&c.request); err != nil {
+			return err
+		}
+	}
+	_, err := c.request.WriteTo(c.conn)
+	if err == nil && size > smallBody {
+		_, err = c.reader.WriteTo(c.conn)
+	}
+	return err
+}
+
+// post sends the current batch and returns the response.
+func (c *connection) post(size int64) (status int, body []byte, err error) {
+	if err := c.writeRequest(size); err != nil {
 		return 0, nil, err
 	}
-	if _, err := f.Seek(from, io.SeekStart); err != nil {
-		return 0, nil, err
-	}
-	if _, err := io.CopyN(conn, f, to-from); err != nil {
-		return 0, nil, err
-	}
-	resp, err := http.ReadResponse(in, nil)
+	resp, err := http.ReadResponse(c.in, nil)
 	if err != nil {
 		return 0, nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"strconv"
+	"sync/atomic"
 
 	"spoor/internal/workload"
 )
@@ -48,13 +49,46 @@ func (s *source) add(end int64, events int) {
 	s.total += int64(events)
 }
 
-// checkEvery is the number of lines between checks of the context.
-const checkEvery = 10_000
+// pass reads each batch of a source once.
+type pass struct {
+	*source
+	taken atomic.Int64 // batches
+}
+
+func (p *pass) open() (batchReader, error) {
+	f, err := os.Open(p.path) // has a file position of its own
+	return &fileReader{pass: p, file: f}, err
+}
+
+type fileReader struct {
+	*pass
+	file     *os.File
+	from, to int64 // of the current batch
+}
+
+func (r *fileReader) next() (bytes int64, events int) {
+	i := int(r.taken.Add(1) - 1)
+	if i >= len(r.ends) {
+		return 0, 0
+	}
+	r.from, r.to, events = r.batch(i)
+	return r.to - r.from, events
+}
+
+// WriteTo uses sendfile(2) where the system has it.
+func (r *fileReader) WriteTo(w io.Writer) (int64, error) {
+	if _, err := r.file.Seek(r.from, io.SeekStart); err != nil {
+		return 0, err
+	}
+	return io.CopyN(w, r.file, r.to-r.from)
+}
+
+func (r *fileReader) Close() error { return r.file.Close() }
 
 // generate writes the workload to a new file and fsyncs it, so that the write-back doesn't disturb
 // the measurement.
 func generate(ctx context.Context, path string, w Workload, batch int) (s *source, err error) {
-	g, err := workload.New(w.Config)
+	stream, err := newStream(w, batch)
 	if err != nil {
 		return nil, err
 	}
@@ -65,29 +99,20 @@ func generate(ctx context.Context, path string, w Workload, batch int) (s *sourc
 	defer func() { err = errors.Join(err, f.Close()) }()
 	out := bufio.NewWriterSize(f, 1<<20)
 	s = &source{path: path}
-	change := newChange(w)
-	var e workload.Event
-	var line []byte
-	at, lines := int64(0), 0
-	for g.NextEvent(&e) {
-		change.apply(&e)
-		line = append(e.AppendJSON(line[:0]), '\n')
-		if _, err := out.Write(line); err != nil {
+	var lines []byte
+	at := int64(0)
+	for ctx.Err() == nil {
+		var events int
+		if lines, events = stream.appendBatch(lines[:0]); events == 0 {
+			return s, errors.Join(out.Flush(), f.Sync())
+		}
+		if _, err := out.Write(lines); err != nil {
 			return nil, err
 		}
-		at += int64(len(line))
-		if lines++; lines == batch {
-			s.add(at, lines)
-			lines = 0
-		}
-		if (s.total+int64(lines))%checkEvery == 0 && ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
+		at += int64(len(lines))
+		s.add(at, events)
 	}
-	if lines > 0 {
-		s.add(at, lines)
-	}
-	return s, errors.Join(out.Flush(), f.Sync())
+	return nil, ctx.Err()
 }
 
 // index finds the batches in a file of events.

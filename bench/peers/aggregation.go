@@ -51,8 +51,8 @@ var aggregations = map[string]aggregation{
  (SELECT ms // 86400000 AS d, count(*) AS n FROM events WHERE properties.productId = '{product}' GROUP BY d)`,
 	},
 	"products that match a regular expression": {
-		clickhouse: `SELECT '2026-05-01', toUInt32(count()) FROM events WHERE match(properties.productId, 'sku-1.*7$')`,
-		duckdb:     `SELECT '2026-05-01', count(*) FROM events WHERE regexp_matches(properties.productId, 'sku-1.*7$')`,
+		clickhouse: `SELECT '2026-05-01', toUInt32(count()) FROM events WHERE match(properties.productId, '` + questions.ProductPattern + `')`,
+		duckdb:     `SELECT '2026-05-01', count(*) FROM events WHERE regexp_matches(properties.productId, '` + questions.ProductPattern + `')`,
 	},
 	"anonymousId contains a text, by country": {
 		clickhouse: `SELECT context.country AS c, '2026-05-01', toUInt32(count()) FROM events WHERE position(toString(anonymousId), 'ab1') > 0 GROUP BY c`,
@@ -65,6 +65,17 @@ var aggregations = map[string]aggregation{
 	"top 20 products": {
 		clickhouse: `SELECT properties.productId AS v, toUInt32(count()) AS c, toUInt32(uniqExact(person)) FROM events WHERE v IS NOT NULL GROUP BY v ORDER BY c DESC, v LIMIT 20`,
 		duckdb:     `SELECT properties.productId AS v, count(*) AS c, count(DISTINCT person) FROM events WHERE v IS NOT NULL GROUP BY v ORDER BY c DESC, v LIMIT 20`,
+	},
+	// Like Spoor, they count the users of the 20 paths only.
+	"top 20 paths": {
+		clickhouse: `SELECT properties.path AS v, toUInt32(count()), toUInt32(uniqExact(person)) FROM events WHERE eventName = 'page_viewed' AND v IN
+ (SELECT properties.path AS p FROM events WHERE eventName = 'page_viewed' GROUP BY p ORDER BY count() DESC, p LIMIT 20) GROUP BY v`,
+		duckdb: `SELECT properties.path AS v, count(*), count(DISTINCT person) FROM events WHERE eventName = 'page_viewed' AND properties.path IN
+ (SELECT properties.path AS p FROM events WHERE eventName = 'page_viewed' GROUP BY p ORDER BY count(*) DESC, p LIMIT 20) GROUP BY v`,
+	},
+	"paths that match a regular expression": {
+		clickhouse: `SELECT '2026-05-01', toUInt32(count()) FROM events WHERE eventName = 'page_viewed' AND match(properties.path, '` + questions.PathPattern + `')`,
+		duckdb:     `SELECT '2026-05-01', count(*) FROM events WHERE eventName = 'page_viewed' AND regexp_matches(properties.path, '` + questions.PathPattern + `')`,
 	},
 	"distinct products per day": {
 		clickhouse: `SELECT toString(toDate(timestamp)) AS d, toUInt32(uniqExact(properties.productId)) FROM events GROUP BY d`,

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"spoor/bench/questions"
 )
 
 // Rows is a result in the form in which all systems are compared: strings and integers, sorted.
@@ -140,9 +142,9 @@ func spoorRows(body []byte, cents bool) (Rows, error) {
 					value = whole(p.Value * 100)
 				}
 				if len(s.Key) > 0 {
-					add(text(s.Key[0]), period(p.T), value)
+					add(text(s.Key[0]), questions.Period(p.T), value)
 				} else {
-					add(period(p.T), value)
+					add(questions.Period(p.T), value)
 				}
 			}
 		}
@@ -180,11 +182,6 @@ func text(s *string) string {
 }
 
 func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }
-
-// period returns the day, and the time if it is not midnight.
-func period(t time.Time) string {
-	return strings.TrimSuffix(t.UTC().Format("2006-01-02 15:04"), " 00:00")
-}
 
 func integer(n int64) string { return strconv.FormatInt(n, 10) }
 func whole(x float64) string { return integer(int64(math.Round(x))) }

@@ -14,7 +14,7 @@ var clickhouse = dialect{
 	load: []string{
 		`CREATE TABLE raw (eventId UUID, userId String, anonymousId UUID, eventName LowCardinality(String), timestamp DateTime64(3, 'UTC'),
  properties Tuple(category LowCardinality(Nullable(String)), currency LowCardinality(Nullable(String)), surface LowCardinality(Nullable(String)),
-  variant LowCardinality(Nullable(String)), position Nullable(Int32), productId LowCardinality(Nullable(String)), price Nullable(Float64), quantity Nullable(Int32)),
+  variant LowCardinality(Nullable(String)), position Nullable(Int32), productId LowCardinality(Nullable(String)), price Nullable(Float64), quantity Nullable(Int32), path String),
  context Tuple(device LowCardinality(String), os LowCardinality(String), browser LowCardinality(String), country LowCardinality(String),
   locale LowCardinality(String), appVersion LowCardinality(String), campaign LowCardinality(Nullable(String))))
  ENGINE = MergeTree ORDER BY (eventName, userId, anonymousId, timestamp)`,

@@ -11,7 +11,7 @@ import (
 var duckdb = dialect{
 	load: []string{
 		`CREATE TABLE raw AS SELECT * FROM read_json('{file}', format = 'newline_delimited', columns = {eventId: 'UUID', userId: 'VARCHAR', anonymousId: 'VARCHAR', eventName: 'VARCHAR', timestamp: 'TIMESTAMP',
- properties: 'STRUCT(category VARCHAR, currency VARCHAR, surface VARCHAR, variant VARCHAR, "position" INTEGER, productId VARCHAR, price DOUBLE, quantity INTEGER)',
+ properties: 'STRUCT(category VARCHAR, currency VARCHAR, surface VARCHAR, variant VARCHAR, "position" INTEGER, productId VARCHAR, price DOUBLE, quantity INTEGER, path VARCHAR)',
  context: 'STRUCT(device VARCHAR, os VARCHAR, browser VARCHAR, country VARCHAR, locale VARCHAR, appVersion VARCHAR, campaign VARCHAR)'})`,
 		`CHECKPOINT`,
 	},

@@ -129,7 +129,7 @@ func testDriver(t *testing.T, kind string) {
 	defer stop()
 	const events = 20_000
 	file := filepath.Join(t.TempDir(), "events.ndjson")
-	g, err := workload.New(workload.Config{Events: events, Seed: 3})
+	g, err := workload.New(workload.Config{Events: events, Seed: 3, Paths: true})
 	require.NoError(t, err)
 	var stream bytes.Buffer
 	_, err = workload.NewReader(g).WriteTo(&stream)
@@ -157,8 +157,8 @@ func testDriver(t *testing.T, kind string) {
 
 func TestAPeerOrAQuestionThatThereIsNotIsRefusedBeforeAnythingIsMade(t *testing.T) {
 	for want, c := range map[string]Config{
-		`there is no system "oracle"; want one of clickhouse, duckdb, victorialogs`: {Runs: 1, Peers: []string{"duckdb", "oracle"}},
-		`no question has a name that contains "nonsense"`:                           {Runs: 1, Only: "nonsense"},
+		`there is no system "oracle"; want one of clickhouse, duckdb, victorialogs, loop`: {Runs: 1, Peers: []string{"duckdb", "oracle"}},
+		`no question has a name that contains "nonsense"`:                                 {Runs: 1, Only: "nonsense"},
 		`0 runs requested`: {},
 	} {
 		c.Dir = filepath.Join(t.TempDir(), "not made")

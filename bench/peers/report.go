@@ -10,6 +10,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"spoor/bench/ingest"
 )
 
 // Report is the result of a comparison. Sizes are in bytes.
@@ -22,6 +24,8 @@ type Report struct {
 	Runs      int        `json:"runs"` // per question, after one to warm up
 	Loads     []Load     `json:"loads"`
 	Questions []Question `json:"questions"`
+	// Ingest has the details of Spoor's load, and the times of its restarts.
+	Ingest *ingest.Report `json:"ingest,omitempty"`
 }
 
 // Machine describes where the comparison ran.
@@ -65,6 +69,8 @@ type Question struct {
 	Name  string  `json:"name"`
 	Text  string  `json:"query"`
 	Times []Times `json:"times"`
+	// Loop is a hand-written loop over arrays, for plain aggregations. It is a yardstick and not part of Ratio.
+	Loop *Times `json:"loop,omitempty"`
 	// Ratio is the median of the fastest other system divided by Spoor's, 0 if there is none.
 	Ratio float64 `json:"ratio_to_fastest_peer"`
 }
@@ -103,16 +109,23 @@ func (q *Question) finish() {
 	}
 }
 
-// Equal reports whether the results of all systems are equal.
-func (r *Report) Equal() bool {
-	for _, q := range r.Questions {
-		for _, t := range q.Times {
-			if t.Differs != "" {
-				return false
-			}
+// difference describes the first result that differs from Spoor's, "" if there is none.
+func (q *Question) difference() string {
+	all := q.Times
+	if q.Loop != nil {
+		all = append(slices.Clip(all), *q.Loop)
+	}
+	for _, t := range all {
+		if t.Differs != "" {
+			return t.System + ": " + t.Differs
 		}
 	}
-	return true
+	return ""
+}
+
+// Equal reports whether the results of all systems are equal.
+func (r *Report) Equal() bool {
+	return !slices.ContainsFunc(r.Questions, func(q Question) bool { return q.difference() != "" })
 }
 
 // WriteTable writes the report as a table.
@@ -141,27 +154,30 @@ func (r *Report) WriteTable(out io.Writer) error {
 		for _, q := range r.Questions[0].Times {
 			head = append(head, q.System)
 		}
-		_, _ = fmt.Fprintln(t, strings.Join(append(head, "ratio", "answers"), "\t"))
+		_, _ = fmt.Fprintln(t, strings.Join(append(head, "ratio", "Go loop", "answers"), "\t"))
 	}
 	for _, q := range r.Questions {
-		line, same := []string{q.Name}, "equal"
+		line := []string{q.Name}
 		for _, s := range q.Times {
 			if s.Once {
 				line = append(line, fmt.Sprintf("%.1f (once)", s.Median))
 			} else {
 				line = append(line, fmt.Sprintf("%.1f (%.1f to %.1f)", s.Median, s.Fastest, s.Slowest))
 			}
-			if s.Differs != "" {
-				same = "DIFFER: " + s.System + ": " + s.Differs
-			}
 		}
-		ratio := ""
+		var ratio, loop, same string
 		if len(q.Times) > 1 {
 			ratio = fmt.Sprintf("%.1f x", q.Ratio)
-		} else {
-			same = ""
+			same = "equal"
 		}
-		_, _ = fmt.Fprintln(t, strings.Join(append(line, ratio, same), "\t"))
+		if q.Loop != nil {
+			loop = fmt.Sprintf("%.1f", q.Loop.Median)
+			same = "equal"
+		}
+		if d := q.difference(); d != "" {
+			same = "DIFFER: " + d
+		}
+		_, _ = fmt.Fprintln(t, strings.Join(append(line, ratio, loop, same), "\t"))
 	}
 	_ = t.Flush()
 	return w.Flush()

@@ -18,18 +18,20 @@ import (
 	"time"
 
 	"spoor/bench/ingest"
+	"spoor/bench/loops"
 	"spoor/bench/process"
 	"spoor/bench/questions"
 	"spoor/internal/workload"
 )
 
 // PeerNames are the systems to compare with.
-var PeerNames = []string{clickhouseKind, duckdbKind, victoriaKind}
+var PeerNames = []string{clickhouseKind, duckdbKind, victoriaKind, loopKind}
 
 const (
 	clickhouseKind = "clickhouse"
 	duckdbKind     = "duckdb"
 	victoriaKind   = "victorialogs"
+	loopKind       = "loop"
 )
 
 // Limits of a Config.
@@ -78,17 +80,20 @@ func Run(ctx context.Context, c Config) (report *Report, err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	r := &run{
-		c: c, dir: dir, file: filepath.Join(dir, "events.ndjson"),
+		c: c, dir: dir, workload: workload.Config{Events: c.Events, Seed: c.Seed, Paths: true},
 		report: &Report{Date: time.Now().UTC().Format(time.DateOnly), Version: c.Version, Machine: describe(), Events: c.Events, Seed: c.Seed, Runs: c.Runs},
 	}
-	c.Progress("making events")
-	if err := r.generate(); err != nil {
-		return nil, fmt.Errorf("generate the events: %w", err)
+	if r.wants(clickhouseKind) || r.wants(duckdbKind) || r.wants(victoriaKind) {
+		c.Progress("making events")
+		r.file = filepath.Join(dir, "events.ndjson")
+		if err := r.generate(); err != nil {
+			return nil, fmt.Errorf("generate the events: %w", err)
+		}
 	}
-	_, err = ingest.Run(ctx, ingest.Config{
+	r.report.Ingest, err = ingest.Run(ctx, ingest.Config{
 		From: r.file, Batch: batchEvents, Connections: connections, Dir: dir, Binary: c.Binary, Args: c.Args,
 		CrashEvents: crashEvents,
-		Workload:    ingest.Workload{Config: workload.Config{Seed: c.Seed}}, Progress: c.Progress, Loaded: r.loaded,
+		Workload:    ingest.Workload{Config: r.workload}, Progress: c.Progress, Loaded: r.loaded,
 	})
 	if err != nil {
 		return nil, err
@@ -103,17 +108,19 @@ const (
 )
 
 type run struct {
-	c       Config
-	dir     string
-	file    string
-	base    string // URL of Spoor
-	drivers []*driver
-	pids    []string // of Spoor's server, then of the drivers
-	report  *Report
+	c        Config
+	dir      string
+	workload workload.Config
+	file     string       // of the events; "" if no other system needs one
+	table    *loops.Table // nil without hand-written loops
+	base     string       // URL of Spoor
+	drivers  []*driver
+	pids     []string // of Spoor's server, then of the drivers
+	report   *Report
 }
 
 func (r *run) generate() (err error) {
-	g, err := workload.New(workload.Config{Events: r.c.Events, Seed: r.c.Seed})
+	g, err := workload.New(r.workload)
 	if err != nil {
 		return err
 	}
@@ -142,6 +149,13 @@ func (r *run) loaded(ctx context.Context, address, pid string, own *ingest.Repor
 	}()
 	if err := r.peers(ctx); err != nil {
 		return err
+	}
+	if r.wants(loopKind) {
+		r.c.Progress("loading arrays for hand-written loops")
+		if r.table, err = loops.Load(r.workload); err != nil {
+			return err
+		}
+		runtime.GC() // now, and not during a measurement
 	}
 	return r.ask(ctx)
 }
@@ -249,10 +263,29 @@ func (r *run) ask(ctx context.Context) error {
 			}
 			row.Times = append(row.Times, t)
 		}
+		row.Loop = r.loop(q, want)
 		row.finish()
 		r.report.Questions = append(r.report.Questions, row)
 	}
 	return nil
+}
+
+// loop measures the hand-written loop for a question. It returns nil if there is none.
+func (r *run) loop(q questions.Question, want Rows) *Times {
+	loop := loops.ByQuestion[q.Name]
+	if loop == nil || r.table == nil {
+		return nil
+	}
+	got := Rows(loop(r.table)).normal()
+	took := make([]time.Duration, r.c.Runs)
+	for i := range took {
+		begin := time.Now()
+		loop(r.table)
+		took[i] = time.Since(begin)
+	}
+	t := timesOf("Go loop", took)
+	t.Differs = differences(want, got)
+	return &t
 }
 
 // spoor asks Spoor. Its query cache is off.

@@ -4,6 +4,7 @@ package questions
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -23,14 +24,18 @@ const (
 	tenDays = " from 2026-05-11 to 2026-05-21"
 	oneDay  = " from 2026-05-11 to 2026-05-12"
 	// Product is a product of every workload.
-	Product  = "sku-10079190"
+	Product = "sku-10079190"
+	// ProductPattern and PathPattern are the regular expressions of the questions.
+	ProductPattern = "sku-1.*7$"
+	PathPattern    = "^/orders/[0-9]+7$"
+
 	shopping = "view_product -> add_to_cart -> checkout_started -> purchase_completed"
 	longWay  = "page_viewed -> search -> category_viewed -> product_list_filtered -> product_clicked -> view_product -> image_zoomed" +
 		" -> review_read -> wishlist_added -> add_to_cart -> cart_viewed -> coupon_applied -> remove_from_cart -> experiment_viewed" +
 		" -> banner_clicked -> notification_opened -> checkout_started -> shipping_selected -> payment_entered -> purchase_completed"
 )
 
-// All returns all questions. person is the userId for the history of one user.
+// All returns all questions, for a workload with paths. person is the userId for the history of one user.
 func All(person string) []Question {
 	const ms = time.Millisecond
 	return []Question{
@@ -52,12 +57,19 @@ func All(person string) []Question {
 		{"95th percentile of price by category", "trend p95(price) of view_product by category limit 100" + month, 100 * ms},
 		{"average price per day", "trend avg(price) of any every day" + month, 100 * ms},
 		{"events of one product per day", `trend count of any where productId = "` + Product + `" every day` + month, 30 * ms},
-		{"products that match a regular expression", `trend count of any where productId matches "sku-1.*7$"` + month, 50 * ms},
+		{"products that match a regular expression", `trend count of any where productId matches "` + ProductPattern + `"` + month, 50 * ms},
 		{"anonymousId contains a text, by country", `trend count of any where anonymousId contains "ab1" by context.country limit 100` + month, 200 * ms},
 		{"price range by device", "trend count of any where price >= 20 and price < 50 by context.device" + month, 100 * ms},
 		{"top 20 products", "top productId of any limit 20" + month, 200 * ms},
+		{"top 20 paths", "top properties.path of page_viewed limit 20" + month, 100 * ms},
+		{"paths that match a regular expression", `trend count of page_viewed where properties.path matches "` + PathPattern + `"` + month, 100 * ms},
 		{"distinct products per day", "trend distinct(productId) of any every day" + month, 100 * ms},
 		{"funnel in strict order", "funnel view_product -> add_to_cart -> cart_viewed order strict within 7d" + month, 1000 * ms},
 		{"latest events of one product", `events of any where productId = "` + Product + `" newest limit 100` + month, 50 * ms},
 	}
+}
+
+// Period names a period in results that are compared: its day, and its time if that is not midnight.
+func Period(start time.Time) string {
+	return strings.TrimSuffix(start.UTC().Format("2006-01-02 15:04"), " 00:00")
 }

@@ -48,9 +48,28 @@ var (
 	}
 )
 
+// rngOf returns random numbers that depend on an event alone.
+func rngOf(e *Event) rng {
+	return rng{scramble(uint64(e.ID[0])<<56 | uint64(e.ID[1])<<48 | uint64(e.ID[2])<<40 | uint64(e.ID[3])<<32 | uint64(e.Time))}
+}
+
+// pathOf returns what Config.Paths adds to a page view.
+func pathOf(e *Event) string {
+	r := rngOf(e)
+	switch n := r.below(10); {
+	case n < 3:
+		return "/orders/" + strconv.FormatUint(r.next()>>24, 10)
+	case n < 6:
+		return "/lists/" + strconv.FormatUint(r.next()>>16, 36) + "/shared"
+	case n < 7:
+		return "/blog/" + articles.draw(r.next())
+	}
+	return "/product/" + strconv.Itoa(int(r.below(2<<r.below(14))))
+}
+
 // detail returns the details of an event.
 func (g *Generator) detail(e *Event, kind eventKind, referrer string) *details {
-	r := rng{scramble(uint64(e.ID[0])<<56 | uint64(e.ID[1])<<48 | uint64(e.ID[2])<<40 | uint64(e.ID[3])<<32 | uint64(e.Time))}
+	r := rngOf(e)
 	d := &details{page: pages[kind], referrer: referrer}
 	switch {
 	case d.page != "":

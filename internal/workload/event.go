@@ -35,7 +35,8 @@ type Properties struct {
 	Currency  string
 	Surface   string
 	Variant   string
-	Position  int32 // position in the list, from 1
+	Position  int32  // position in the list, from 1
+	Path      string // with Config.Paths; "" for none
 }
 
 // Context is the context of all events of a session.
@@ -106,10 +107,13 @@ func (p *Properties) appendMembers(dst []byte) []byte {
 		dst = append(dst, `,"position":`...)
 		dst = strconv.AppendInt(dst, int64(p.Position), 10)
 	}
+	if p.Path != "" {
+		dst = appendText(dst, `,"path":"`, p.Path)
+	}
 	if len(dst) == first {
 		return dst
 	}
-	copy(dst[first:], dst[first+1:]) // "" for a direct visit; absent from the JSON
+	copy(dst[first:], dst[first+1:]) // drops the first comma
 	return dst[:len(dst)-1]
 }
 

@@ -16,6 +16,8 @@ type Config struct {
 
 	// Details adds the page and referrer of each event, and the products of orders. Benchmarks go without.
 	Details bool
+	// Paths adds the property path to page views. Six of ten paths have an id and occur only once.
+	Paths bool
 }
 
 // Defaults of a Config.
@@ -128,6 +130,9 @@ func (g *Generator) generate(e *Event) bool {
 	top := g.open.first()
 	s, at := top.thing, top.at
 	kind := s.next(e, g.shop, g.calendar.end)
+	if g.config.Paths && kind == pageViewed {
+		e.Properties.Path = pathOf(e)
+	}
 	if g.config.Details {
 		e.details = g.detail(e, kind, s.referrer)
 	}

@@ -124,7 +124,7 @@ type ingestCmd struct {
 
 // Help implements kong.HelpProvider.
 func (ingestCmd) Help() string {
-	return examples("Starts a server with a temporary data directory, loads events over HTTP, compacts, restarts, kills and restarts the server, and checks that no acknowledged event is lost. Needs about 500 bytes of disk per event.",
+	return examples("Starts a server with a temporary data directory, loads events over HTTP, compacts, restarts, kills and restarts the server, and checks that no acknowledged event is lost. Needs about 500 bytes of disk per event; beyond 20 million events, which are generated while they are sent, about 50.",
 		"spoor bench ingest",
 		"spoor bench ingest --events 10000000 --json",
 		"spoor bench ingest --names 1000 --days 90",
@@ -235,7 +235,7 @@ type measured struct {
 
 // Run implements the command.
 func (c *benchQueryCmd) Run(ctx context.Context, env *environment) (err error) {
-	w := workload.Config{Events: c.Events, Seed: c.Seed, Days: workload.DefaultDays, Details: c.Details}
+	w := workload.Config{Events: c.Events, Seed: c.Seed, Days: workload.DefaultDays, Details: c.Details, Paths: !c.Details}
 	if _, err := workload.New(w); err != nil {
 		return usageError{err}
 	}
@@ -381,7 +381,7 @@ type benchRunCmd struct {
 	Seed   uint64   `help:"Random seed. The default differs from other commands, so that nothing is tuned to the measured data." default:"2" placeholder:"S"`
 	Runs   int      `help:"Number of measured runs per query and system after one warm-up run; medians are reported." default:"7" placeholder:"N"`
 	Peers  string   `help:"Directory where make bench-peers installed the other systems. Missing ones are skipped." default:"bench/.peers" type:"path" placeholder:"DIR"`
-	Peer   []string `help:"Only this system: clickhouse, duckdb or victorialogs. Can be repeated. none measures Spoor alone." placeholder:"NAME"`
+	Peer   []string `help:"Only this system: clickhouse, duckdb, victorialogs, or loop for hand-written Go loops. Can be repeated. none measures Spoor alone." placeholder:"NAME"`
 	Only   string   `help:"Only queries whose name contains this text." placeholder:"TEXT"`
 	Dir    string   `help:"Directory for temporary data; the system's default if omitted." type:"path" placeholder:"DIR"`
 	Memory byteSize `help:"Memory limit of the server." default:"1024MiB" placeholder:"SIZE"`
@@ -395,7 +395,7 @@ type benchRunCmd struct {
 
 // Help implements kong.HelpProvider.
 func (benchRunCmd) Help() string {
-	return examples("Loads the same file into a new server and into each other system, runs the same queries on all of them, and compares the results. A page shows the times, also where Spoor is slower. Needs about 1 kB of disk per event and, with other systems, 300 bytes of memory. The exit code is 1 if results differ.",
+	return examples("Loads the same file into a new server and into each other system, runs the same queries on all of them, and compares the results. A page shows the times, also where Spoor is slower. With other systems, it needs about 1 kB of disk and 400 bytes of memory per event. The exit code is 1 if results differ.",
 		"spoor bench run --events 1000000",
 		"spoor bench run --events 50000000 --peer none --out 50m.json",
 		"spoor bench run --out after.json && spoor bench compare before.json after.json")

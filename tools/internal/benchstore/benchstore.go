@@ -39,6 +39,9 @@ func Open(ctx context.Context, dir string, c workload.Config, memory int64, prog
 	if c.Details {
 		want = "detailed " + want
 	}
+	if c.Paths {
+		want = "with paths, " + want
+	}
 	marker := filepath.Join(dir, markerName)
 	have, err := os.ReadFile(marker)
 	filled := err == nil

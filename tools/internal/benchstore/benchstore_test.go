@@ -23,7 +23,7 @@ func open(t *testing.T, dir string, c workload.Config) (*engine.DB, error) {
 
 func TestAStoreIsFilledOnceAndAnswersEveryQuestion(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
-	c := workload.Config{Events: 30_000, Seed: 3, Days: 30}
+	c := workload.Config{Events: 30_000, Seed: 3, Days: 30, Paths: true}
 	var told int64
 	db, err := Open(context.Background(), dir, c, 64<<20, func(n int64) { told = n })
 	require.NoError(t, err)
