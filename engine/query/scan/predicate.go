@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"spoor/engine/query/dfa"
 	"spoor/engine/query/parser"
 )
 
@@ -300,7 +301,7 @@ func (c *Compiler) oneOf(values []parser.Literal) Test {
 
 func matcher(e *parser.Match) func([]byte) bool {
 	if e.Regexp != nil {
-		return e.Regexp.Match
+		return dfa.Matcher(e.Regexp)
 	}
 	want := []byte(e.Text)
 	switch e.Op {
