@@ -77,22 +77,14 @@ func (c *keyCoder) readBlock(dst []uint64, block []byte, unit uint64) error {
 	return nil
 }
 
-// readPersons decodes the persons of the first len(dst) rows of a block of n rows.
-func (c *keyCoder) readPersons(dst []uint32, block []byte, n int) error {
+// readPersons decodes the persons of a block of len(dst) keys.
+func readPersons(dst []uint32, block []byte) error {
 	l := encoding.NewLane(block)
-	c.gaps = grow(c.gaps, n)
-	if encoding.ReadInts(l, c.gaps[:1]) != nil || encoding.ReadInts(l, c.gaps[1:]) != nil {
+	if encoding.ReadInts(l, dst[:1]) != nil || encoding.ReadInts(l, dst[1:]) != nil {
 		return corrupt("keys: invalid lane")
 	}
-	person := uint32(0)
-	highest := uint32(0) // a sum that overflows would pass for a small one
-	for i, gap := range c.gaps[:len(dst)] {
-		person += gap
-		highest |= person | gap
-		dst[i] = person
-	}
-	if highest >= MaxPersons {
-		return corrupt("keys: person %d", highest)
+	if last := encoding.AddUp(dst); last >= MaxPersons {
+		return corrupt("keys: person %d", last)
 	}
 	return nil
 }
@@ -407,20 +399,4 @@ func grow[T any](s []T, n int) []T {
 		return make([]T, n, n+n/4)
 	}
 	return s[:n]
-}
-
-// greatest returns the maximum of vals, or 0. It compares four at a time to avoid a dependency
-// chain.
-func greatest(vals []uint32) uint32 {
-	var a, b, c, d uint32
-	for ; len(vals) >= 4; vals = vals[4:] {
-		a = max(a, vals[0])
-		b = max(b, vals[1])
-		c = max(c, vals[2])
-		d = max(d, vals[3])
-	}
-	for _, v := range vals {
-		a = max(a, v)
-	}
-	return max(a, b, c, d)
 }

@@ -143,7 +143,7 @@ func (s *Section) RowPersons(dst []uint32, from, to int, x *Scratch) error {
 	return s.r.eachBlock(&d.columns[0], s.rows, from, to, func(b []byte, first, n int) error {
 		x.KeyBlocks++
 		out := into(dst, &x.codes, from, to, first, n)
-		if err := x.keys.readPersons(out, b, n); err != nil {
+		if err := readPersons(out, b); err != nil {
 			return err
 		}
 		back(dst, out, from, to, first, n)
@@ -364,7 +364,7 @@ func (c Column) Codes(dst []uint32, from, to int, x *Scratch) (*batch.Texts, err
 		if err := c.s.codes(c.c, dst, from, to, x); err != nil {
 			return nil, err
 		}
-		limit, most := uint32(dict.Len()), greatest(dst[:to-from])
+		limit, most := uint32(dict.Len()), encoding.Greatest(dst[:to-from])
 		if most > limit {
 			return nil, fmt.Errorf("read segment %s: %w", c.s.r.name, corrupt("code %d of %d", most, limit))
 		}

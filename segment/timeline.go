@@ -14,7 +14,7 @@ func (r *Reader) Timeline(day int32, dst []uint32, from, to int, x *Scratch) err
 		return err
 	}
 	d := r.dayDir(day)
-	if most, limit := greatest(dst[:max(to-from, 0)]), uint32(d.to-d.from); to > from && most >= limit {
+	if most, limit := encoding.Greatest(dst[:max(to-from, 0)]), uint32(d.to-d.from); to > from && most >= limit {
 		return fmt.Errorf("read segment %s: %w", r.name, corrupt("timeline: section %d of %d", most, limit))
 	}
 	return nil

@@ -87,7 +87,7 @@ const denseCodes = 4096
 // count returns the number of rows with a value, and the values if there are few.
 func (t *tally) count(codes []uint32) (present int, v values) {
 	few := min(maxValues, len(codes)/rowsPerValue)
-	if most := greatest(codes); int(most) < min(len(codes), denseCodes) {
+	if most := encoding.Greatest(codes); int(most) < min(len(codes), denseCodes) {
 		return t.dense(codes, int(most)+1, few)
 	}
 	for i := 0; i < len(codes); {

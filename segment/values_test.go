@@ -87,7 +87,7 @@ func TestCountsAndConditionsSayWhatTheCodesSay(t *testing.T) {
 				require.NoError(t, err)
 				want := given.codes[section.FirstRow() : section.FirstRow()+section.Rows()]
 				if len(stored) == 0 {
-					require.Zero(t, greatest(want))
+					require.Zero(t, encoding.Greatest(want))
 					continue
 				}
 				if counts := checkColumn(t, r, stored[0], &given, want); counts {

@@ -1,6 +1,8 @@
 package query
 
 import (
+	"slices"
+
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
@@ -25,6 +27,11 @@ type cells struct {
 	// distinct has the groups of the values of `distinct`, as valueGroups numbers them.
 	distinct    []kernel.OrdinalSet
 	valueGroups *scan.Groups
+	// imported translates the groups of the cells that were merged last; 0 for those that were not needed yet.
+	imported struct {
+		from   *scan.Groups
+		groups []uint32
+	}
 }
 
 func newCells(m *parser.Measure, periods, persons int) *cells {
@@ -91,9 +98,7 @@ func (c *cells) add(at []uint32, rows *blockRows) {
 	if rows.events != nil {
 		events = rows.events
 	}
-	for _, i := range events {
-		c.events[i]++
-	}
+	countEach(c.events, events)
 	if c.measure.PerUser != nil {
 		c.addPeople(at, rows)
 		return
@@ -120,6 +125,42 @@ func (c *cells) add(at []uint32, rows *blockRows) {
 	default:
 		c.addNumbers(at, rows.numbers)
 	}
+}
+
+// countEach adds 1 to each cell of at. Neighbouring rows often have the same cell and would wait for each other, so it takes
+// them from four places.
+func countEach(cells []int64, at []uint32) {
+	n := len(at) / 4
+	first, second, third, fourth := at[:n], at[n:][:n], at[2*n:][:n], at[3*n:][:n]
+	for i := range first {
+		cells[first[i]]++
+		cells[second[i]]++
+		cells[third[i]]++
+		cells[fourth[i]]++
+	}
+	for _, i := range at[4*n:] {
+		cells[i]++
+	}
+}
+
+// addsWholeBlocks reports whether addBlock knows the measure.
+func (c *cells) addsWholeBlocks() bool {
+	agg := c.measure.Agg
+	return c.measure.PerUser == nil && (agg == parser.AggSum || agg == parser.AggAvg || agg == parser.AggDistinct)
+}
+
+// addBlock is add if all rows belong to one cell, whose value can then stay in registers. It changes rows.
+func (c *cells) addBlock(i int, rows *blockRows) {
+	if c.measure.Agg == parser.AggDistinct {
+		c.events[i] += int64(len(rows.groups))
+		groups := slices.DeleteFunc(rows.groups, func(group uint32) bool { return group == 0 })
+		c.count[i] += int64(len(groups))
+		c.distinct[i].N = c.valueGroups.Len()
+		c.distinct[i].AddAll(groups)
+		return
+	}
+	c.events[i] += int64(len(rows.numbers))
+	c.count[i] += int64(c.sum[i].addAll(rows.numbers))
 }
 
 // choose makes the value of a row that of a cell if its event is the first or last one.
@@ -262,7 +303,7 @@ func (c *cells) mergeCell(i int, o *cells, j int) {
 	case parser.AggDistinct:
 		o.distinct[j].Each(func(group uint32) {
 			if c.valueGroups != o.valueGroups {
-				group = c.valueGroups.Of(o.valueGroups.Value(group))
+				group = c.importGroup(o.valueGroups, group)
 			}
 			c.distinct[i].N = c.valueGroups.Len()
 			c.distinct[i].Add(group)
@@ -271,6 +312,20 @@ func (c *cells) mergeCell(i int, o *cells, j int) {
 		c.values[i].merge(&o.values[j])
 	}
 	c.count[i] += o.count[j]
+}
+
+// importGroup returns the group of a value of another numbering.
+func (c *cells) importGroup(from *scan.Groups, group uint32) uint32 {
+	known := &c.imported
+	if known.from != from || len(known.groups) < from.Len() {
+		known.from = from
+		known.groups = resize(known.groups, from.Len())
+		clear(known.groups)
+	}
+	if known.groups[group] == 0 {
+		known.groups[group] = c.valueGroups.Of(from.Value(group))
+	}
+	return known.groups[group]
 }
 
 // value returns the number of a measure in a cell. ok is false if there is none. A cell that does not exist is

@@ -405,6 +405,15 @@ func (x *exec) mask(s *segment.Section) (erasure.Mask, error) {
 	return m, err
 }
 
+// and returns the events of a selection that also pass a filter, which is tested first.
+func (s *selection) and(f *scan.Filter) *selection {
+	both := &selection{alts: slices.Clone(s.alts), conditions: s.conditions}
+	for i := range both.alts {
+		both.alts[i].where = scan.And(f, both.alts[i].where)
+	}
+	return both
+}
+
 // match returns the filter for events of a name. ok is false if none of them is selected.
 func (s *selection) match(name string) (where *scan.Filter, ok bool) {
 	var filters []*scan.Filter

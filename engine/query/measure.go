@@ -23,17 +23,13 @@ type measureReader struct {
 	members *memberReader
 	*cells
 
-	rows    blockRows
-	all     bool     // whether all rows of the block are selected
-	picked  []uint32 // otherwise, their offsets in the block
-	listed  []bool   // by group, with only
-	keys    []uint64
-	group   []uint32 // by row of the block
-	persons []uint32
-	// pickedKeys are the keys of the selected rows, for `first` and `last`.
+	rows   blockRows
+	all    bool     // whether all rows of the block are selected
+	picked []uint32 // otherwise, their offsets in the block
+	listed []bool   // by group, with only
+	keys   []uint64
+	// pickedKeys are the keys of the selected rows.
 	pickedKeys []uint64
-	numbers    []float64
-	values     []uint32
 	at         []uint32 // the cell of each selected row
 }
 
@@ -107,22 +103,12 @@ func (x *exec) measure(m measurement, groups *scan.Tuples) (*cells, error) {
 		}
 	}
 	readers := []*measureReader{first}
-	for range min(len(rest), max(x.e.limits.Workers, 1)) {
+	for len(readers) < x.workersFor(rest) {
 		readers = append(readers, x.newMeasureReader(m))
 	}
-	var next atomic.Int32
-	err = x.parallel(make([]scan.Persons, len(readers)-1), func(i int, w *scan.Worker) error {
-		r := readers[i+1]
-		r.w = w
-		for {
-			i := int(next.Add(1)) - 1
-			if i >= len(rest) {
-				return nil
-			}
-			if err := r.read(&rest[i]); err != nil {
-				return err
-			}
-		}
+	err = x.eachRange(rest, func(worker int, w *scan.Worker, s *rowRange) error {
+		readers[worker].w = w
+		return readers[worker].read(s)
 	})
 	if err != nil {
 		return nil, err
@@ -135,6 +121,33 @@ func (x *exec) measure(m measurement, groups *scan.Tuples) (*cells, error) {
 		}
 	}
 	return out, nil
+}
+
+// workersFor returns how many workers eachRange uses.
+func (x *exec) workersFor(ranges []rowRange) int { return min(len(ranges), max(x.e.limits.Workers, 1)) }
+
+// turnsPerWorker is about how often a worker takes more ranges. Neighbouring ranges share the dictionaries of their file,
+// which each worker has to translate; but with few turns, the workers would not end at the same time.
+const turnsPerWorker = 12
+
+// eachRange calls f with each range on one of the workers, and waits.
+func (x *exec) eachRange(ranges []rowRange, f func(worker int, w *scan.Worker, s *rowRange) error) error {
+	workers := x.workersFor(ranges)
+	var taken atomic.Int64
+	return x.parallel(make([]scan.Persons, workers), func(worker int, w *scan.Worker) error {
+		turn := len(ranges)/(workers*turnsPerWorker) + 1
+		for {
+			first := int(taken.Add(int64(turn))) - turn
+			if first >= len(ranges) {
+				return nil
+			}
+			for i := first; i < min(first+turn, len(ranges)); i++ {
+				if err := f(worker, w, &ranges[i]); err != nil {
+					return err
+				}
+			}
+		}
+	})
 }
 
 func (x *exec) newMeasureReader(m measurement) *measureReader {
@@ -270,12 +283,18 @@ func (r *measureReader) block(s *rowRange, from, to int) error {
 			t := segment.KeyTime(r.keys[row], s.S.Day())
 			return t >= r.times.From && t < r.times.To
 		})
+		if len(r.picked) == 0 {
+			return nil
+		}
 	}
 	if r.members != nil {
 		return r.addMembers(s, from, to)
 	}
-	if err := r.findCells(s, from, to); err != nil {
-		return err
+	isOneCell := len(r.by) == 0 && s.period >= 0 && r.addsWholeBlocks()
+	if !isOneCell {
+		if err := r.findCells(s, from, to); err != nil || len(r.at) == 0 {
+			return err
+		}
 	}
 	if people {
 		if err := r.findPersons(s, from, to); err != nil {
@@ -290,6 +309,12 @@ func (r *measureReader) block(s *rowRange, from, to int) error {
 	if r.TakesOneEvent() {
 		r.findOrder(s, from, r.picked)
 	}
+	if isOneCell {
+		r.groups.Empty()
+		r.grow(1)
+		r.addBlock(s.period, &r.rows)
+		return nil
+	}
 	r.add(r.at, &r.rows)
 	return nil
 }
@@ -302,11 +327,7 @@ func (r *measureReader) countsPeople() bool {
 // keep leaves out selected rows of a block of n rows.
 func (r *measureReader) keep(n int, wanted func(row uint32) bool) {
 	if r.all {
-		r.picked = r.picked[:0]
-		for i := range n {
-			r.picked = append(r.picked, uint32(i))
-		}
-		r.all = false
+		r.listAll(n)
 	}
 	r.picked = slices.DeleteFunc(r.picked, func(row uint32) bool { return !wanted(row) })
 }
@@ -316,74 +337,75 @@ func (r *measureReader) keepListed() {
 	for g := len(r.listed); g < r.groups.Len(); g++ {
 		r.listed = append(r.listed, r.only[r.groups.Values(uint32(g))[0]])
 	}
-	if !r.all {
-		r.keep(len(r.group), func(row uint32) bool { return r.listed[r.group[row]] })
-		return
+	if r.all {
+		r.listAll(len(r.at))
 	}
-	r.all = false
-	r.picked = resize(r.picked, len(r.group))
+	at, picked, listed := r.at, r.picked, r.listed
 	n := 0
-	for row, g := range r.group {
-		r.picked[n] = uint32(row)
-		if r.listed[g] {
+	for i, group := range at {
+		at[n], picked[n] = group, picked[i]
+		if listed[group] {
 			n++
 		}
 	}
-	r.picked = r.picked[:n]
+	r.at, r.picked = at[:n], picked[:n]
+}
+
+// listAll puts all rows of a block of n rows into picked.
+func (r *measureReader) listAll(n int) {
+	r.all = false
+	r.picked = resize(r.picked, n)
+	for i := range r.picked {
+		r.picked[i] = uint32(i)
+	}
+}
+
+// selected returns the offsets of the selected rows, or nil for all.
+func (r *measureReader) selected() []uint32 {
+	if r.all {
+		return nil
+	}
+	return r.picked
 }
 
 // findCells finds the cell of each selected row.
-func (r *measureReader) findCells(s *rowRange, from, to int) error {
-	n := to - from
-	if len(r.by) == 0 && s.period >= 0 {
+func (r *measureReader) findCells(s *rowRange, from, to int) (err error) {
+	if len(r.by) == 0 {
 		r.groups.Empty()
-		r.grow(1)
-		if !r.all {
-			n = len(r.picked)
+		n := len(r.picked)
+		if r.all {
+			n = to - from
 		}
 		r.at = resize(r.at, n)
-		for i := range r.at {
-			r.at[i] = uint32(s.period)
-		}
-		return nil
-	}
-	r.group = resize(r.group, n)
-	if len(r.by) > 0 {
-		if err := r.groups.Section(r.w, s.S, r.by, r.group, from, to); err != nil {
-			return err
-		}
-	} else {
-		r.groups.Empty()
-		clear(r.group)
+		clear(r.at)
+	} else if r.at, err = r.groups.Selected(r.w, s.S, r.by, r.at, r.selected(), from, to); err != nil {
+		return err
 	}
 	if r.only != nil {
 		r.keepListed()
 	}
 	r.grow(r.groups.Len())
-	periods := uint32(r.periods)
-	switch {
+	switch at, periods := r.at, uint32(r.periods); {
+	case s.period < 0 && r.all:
+		r.buckets.add(at, r.keys, s.S.Day())
 	case s.period < 0:
-		r.buckets.add(r.group, r.keys, s.S.Day())
+		r.pickedKeys = pick(r.pickedKeys, r.keys, r.picked)
+		r.buckets.add(at, r.pickedKeys, s.S.Day())
 	case periods > 1:
 		period := uint32(s.period)
-		for i := range r.group {
-			r.group[i] = r.group[i]*periods + period
+		for i := range at {
+			at[i] = at[i]*periods + period
 		}
-	}
-	if r.all {
-		r.at, r.group = r.group, r.at
-	} else {
-		r.at = pick(r, r.at, r.group)
 	}
 	return nil
 }
 
 func (r *measureReader) findPersons(s *rowRange, from, to int) error {
-	r.persons = resize(r.persons, to-from)
-	if err := r.w.ReadPersons(s.S, r.persons, from, to); err != nil {
+	persons := resize(r.rows.persons, to-from)
+	if err := r.w.ReadPersons(s.S, persons, from, to); err != nil {
 		return err
 	}
-	r.rows.persons = pick(r, r.rows.persons, r.persons)
+	r.rows.persons = scan.Keep(persons, r.selected())
 	if s.Remap {
 		for i, person := range r.rows.persons {
 			r.rows.persons[i] = r.w.Person(person)
@@ -392,26 +414,21 @@ func (r *measureReader) findPersons(s *rowRange, from, to int) error {
 	return nil
 }
 
-func (r *measureReader) readValues(s *rowRange, from, to int) error {
+func (r *measureReader) readValues(s *rowRange, from, to int) (err error) {
 	if r.Agg == parser.AggDistinct {
-		r.values = resize(r.values, to-from)
-		err := r.valueGroups.Read(r.w, s.S, *r.value, r.values, from, to)
-		r.rows.groups = pick(r, r.rows.groups, r.values)
+		r.rows.groups, err = r.valueGroups.Selected(r.w, s.S, *r.value, r.rows.groups, r.selected(), from, to)
 		return err
 	}
-	r.numbers = resize(r.numbers, to-from)
-	err := r.w.ReadNumbers(s.S, *r.value, r.numbers, from, to)
-	r.rows.numbers = pick(r, r.rows.numbers, r.numbers)
+	numbers := resize(r.rows.numbers, to-from)
+	err = r.w.ReadNumbers(s.S, *r.value, numbers, from, to)
+	r.rows.numbers = scan.Keep(numbers, r.selected())
 	return err
 }
 
-// pick copies the values of the selected rows to dst.
-func pick[T any](r *measureReader, dst, values []T) []T {
-	if r.all {
-		return append(dst[:0], values...)
-	}
-	dst = resize(dst, len(r.picked))
-	for i, row := range r.picked {
+// pick copies the values of some rows to dst.
+func pick[T any](dst, values []T, rows []uint32) []T {
+	dst = resize(dst, len(rows))
+	for i, row := range rows {
 		dst[i] = values[row]
 	}
 	return dst

@@ -19,6 +19,10 @@ type memberReader struct {
 	rows      []uint32 // of counted
 	lastRow   []uint64 // by cell: the last row in it, counted from 1 over all blocks
 	before    uint64   // number of rows in the blocks before
+
+	// Spare memory for the values of rows.
+	groups  []uint32
+	numbers []float64
 }
 
 func (x *exec) newMemberReader(r *measureReader) *memberReader {
@@ -47,11 +51,7 @@ func (x *exec) keptMembers(array string, events *selection) *scan.Filter {
 // addMembers adds the members in the selected rows of a block.
 func (r *measureReader) addMembers(s *rowRange, from, to int) error {
 	m := r.members
-	selected := r.picked
-	if r.all {
-		selected = nil
-	}
-	if err := m.Read(r.w, s.S, selected, from, to); err != nil {
+	if err := m.Read(r.w, s.S, r.selected(), from, to); err != nil {
 		return err
 	}
 	if err := r.findMemberCells(s, from, to); err != nil {
@@ -151,10 +151,15 @@ func (m *memberReader) countEvents(n int) {
 func (r *measureReader) addCounted(s *rowRange, from, to int) error {
 	m := r.members
 	if r.value != nil {
-		r.all = false
-		r.picked = append(r.picked[:0], m.rows...)
+		r.all = true // a row can count several times, so its value is copied afterwards
 		if err := r.readValues(s, from, to); err != nil {
 			return err
+		}
+		r.all = false
+		if r.Agg == parser.AggDistinct {
+			r.rows.groups, m.groups = pick(m.groups, r.rows.groups, m.rows), r.rows.groups
+		} else {
+			r.rows.numbers, m.numbers = pick(m.numbers, r.rows.numbers, m.rows), r.rows.numbers
 		}
 		if r.TakesOneEvent() {
 			r.findOrder(s, from, m.rows)

@@ -144,6 +144,10 @@ func (x *exec) addPartials(out *cells, groups *scan.Tuples, m measurement, range
 		if err := r.read(&s); err != nil {
 			return err
 		}
+		r.groups.ReleaseTexts()
+		if r.valueGroups != nil {
+			r.valueGroups.ReleaseTexts()
+		}
 		p.found = &partialCells{r.groups, r.cells}
 		if bytes := p.found.bytes(); bytes <= maxPartialBytes {
 			x.e.partials.Put(p.key, p.found, bytes+int64(len(p.key.measure)+len(p.key.periods)))

@@ -9,14 +9,27 @@ type sum struct {
 	lost  float64
 }
 
-func (s *sum) add(v float64) {
+func (s *sum) add(v float64) { *s = s.plus(v) }
+
+func (s sum) plus(v float64) sum {
 	t := s.total + v
 	if math.Abs(s.total) >= math.Abs(v) {
-		s.lost += s.total - t + v
-	} else {
-		s.lost += v - t + s.total
+		return sum{t, s.lost + (s.total - t + v)}
 	}
-	s.total = t
+	return sum{t, s.lost + (v - t + s.total)}
+}
+
+// addAll adds the numbers that are not NaN, and returns how many they are.
+func (s *sum) addAll(numbers []float64) (n int) {
+	local := *s
+	for _, v := range numbers {
+		if v == v {
+			local = local.plus(v)
+			n++
+		}
+	}
+	*s = local
+	return n
 }
 
 func (s *sum) merge(o sum) {

@@ -77,11 +77,7 @@ func (x *exec) typeWarnings() (warnings []string, err error) {
 			counts[c]))
 	}
 	for _, m := range x.numericMeasures {
-		events := &selection{alts: slices.Clone(m.events.alts)}
-		for i := range events.alts {
-			events.alts[i].where = scan.And(x.where(m.field, scan.NotNumeric()), events.alts[i].where)
-		}
-		n, err := x.countEvents(events, times)
+		n, err := x.countEvents(m.events.and(x.where(m.field, scan.NotNumeric())), times)
 		if err != nil {
 			return nil, err
 		}

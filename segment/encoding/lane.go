@@ -276,71 +276,72 @@ func readPacked[T Word](l *Lane, dst []T, base T) {
 	l.b = l.b[packedLen(len(dst), width):]
 }
 
-// shortRun is the maximum length of runs that are filled without a loop.
-const shortRun = 4
+// runsAtOnce is how many runs are unpacked together. It is a multiple of 8, so that the next ones begin with a byte.
+const runsAtOnce = 256
 
+// readRuns notes by how much the value changes where each run begins, and adds up the changes. Filling the runs one by one
+// would take a branch that is mispredicted for each of them.
 func readRuns[T Word](l *Lane, dst []T) {
 	runs := l.Count(len(dst))
+	base := T(l.Varint())
+	packedValues, valueWidth := l.skipPacked(runs, 64)
+	packedLengths, lengthWidth := l.skipPacked(runs, 32)
 	if l.err != nil || runs == 0 {
 		l.fail()
 		return
 	}
-	base := T(l.Varint())
-	// Unpack the run values to the end of dst, ahead of the fill position: run r is read before
-	// dst[len-runs+r] is overwritten.
-	values := dst[len(dst)-runs:]
-	readPacked(l, values, base)
-	width := int(l.Byte())
-	if l.err != nil || width > 32 || len(l.b) < packedLen(runs, width) {
+	clear(dst)
+	var values [runsAtOnce]T
+	var lengths [runsAtOnce]uint32
+	at, last := uint64(0), T(0)
+	for first := 0; first < runs; first += runsAtOnce {
+		n := min(runs-first, runsAtOnce)
+		// skipPacked has checked the sizes.
+		_ = unpack(values[:n], packedValues[packedLen(first, valueWidth):], base, valueWidth)
+		_ = unpack(lengths[:n], packedLengths[packedLen(first, lengthWidth):], 0, lengthWidth)
+		for r, v := range values[:n] {
+			if at >= uint64(len(dst)) {
+				l.fail()
+				return
+			}
+			dst[at] = v - last
+			last = v
+			at += uint64(lengths[r]) + 1
+		}
+	}
+	if at != uint64(len(dst)) {
 		l.fail()
 		return
 	}
-	lengths := l.b
-	mask := uint64(1)<<width - 1
-	at := 0
-	var word [8]byte
-	for r := range runs {
-		bit := r * width
-		var w uint64
-		if off := bit >> 3; off+8 <= len(lengths) {
-			w = binary.LittleEndian.Uint64(lengths[off:])
-		} else {
-			clear(word[:])
-			copy(word[:], lengths[min(off, len(lengths)):])
-			w = binary.LittleEndian.Uint64(word[:])
-		}
-		length := int(w>>(bit&7)&mask) + 1
-		end := at + length
-		if end > len(dst)-(runs-1-r) { // every later run needs at least one row
-			l.fail()
-			return
-		}
-		v := values[r]
-		if at+shortRun <= len(dst)-(runs-1-r) { // most runs are short; surplus values are overwritten by the next run
-			short := (*[shortRun]T)(dst[at:])
-			short[0] = v
-			short[1] = v
-			short[2] = v
-			short[3] = v
-			if length > shortRun {
-				fill := dst[at+shortRun : end]
-				for i := range fill {
-					fill[i] = v
-				}
-			}
-		} else {
-			fill := dst[at:end]
-			for i := range fill {
-				fill[i] = v
-			}
-		}
-		at = end
-	}
-	if at != len(dst) {
+	AddUp(dst)
+}
+
+// skipPacked skips a width and n packed values. It returns the bytes from the first value on.
+func (l *Lane) skipPacked(n, maxWidth int) (packed []byte, width int) {
+	if width = int(l.Byte()); width > maxWidth {
 		l.fail()
-		return
 	}
-	l.b = l.b[packedLen(runs, width):]
+	packed = l.b
+	l.Bytes(packedLen(n, width))
+	return packed, width
+}
+
+// AddUp replaces each value by the sum up to and including it. It returns the last sum, which does not overflow for values of 32 bits.
+func AddUp[T Word](vals []T) (sum uint64) {
+	whole := len(vals) &^ 3
+	for i := 0; i < whole; i += 4 {
+		v := (*[4]T)(vals[i : i+4 : i+4])
+		first := sum + uint64(v[0])
+		second := first + uint64(v[1])
+		third := second + uint64(v[2])
+		sum = third + uint64(v[3])
+		v[0], v[1], v[2], v[3] = T(first), T(second), T(third), T(sum)
+	}
+	for i := whole; i < len(vals); i++ {
+		sum += uint64(vals[i])
+		vals[i] = T(sum)
+	}
+	return sum
 }
 
 func readPatched[T Word](l *Lane, dst []T) {
@@ -358,8 +359,14 @@ func readPatched[T Word](l *Lane, dst []T) {
 	l.b = l.b[packedLen(len(dst), width):]
 	at := 0
 	for e := range exceptions {
-		gap := l.Count(len(dst))
-		high := l.Uvarint()
+		var gap int
+		var high uint64
+		if b := l.b; len(b) >= 2 && b[0]|b[1] < 0x80 { // mostly a byte each
+			gap, high = int(b[0]), uint64(b[1])
+			l.b = l.b[2:]
+		} else {
+			gap, high = l.Count(len(dst)), l.Uvarint()
+		}
 		at += gap
 		if l.err != nil || at >= len(dst) || (e > 0 && gap == 0) {
 			l.fail()

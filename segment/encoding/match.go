@@ -3,7 +3,6 @@ package encoding
 import (
 	"encoding/binary"
 	"math/bits"
-	"slices"
 )
 
 // matchRows is the maximum number of values to match: a block.
@@ -44,15 +43,45 @@ func MatchLane(l *Lane, n int, pass []bool, out []uint64, at int) error {
 }
 
 func matchValues(l *Lane, vals []uint32, pass []bool, out []uint64, at int) {
-	for i, v := range vals {
-		if int64(v) >= int64(len(pass)) {
-			l.fail()
-			return
-		}
-		if pass[v] {
-			out[(at+i)>>6] |= 1 << ((at + i) & 63)
-		}
+	if int64(Greatest(vals)) >= int64(len(pass)) {
+		l.fail()
+		return
 	}
+	var words [matchRows / 64]uint64
+	whole := len(vals) &^ 7
+	for i := 0; i < whole; i += 8 { // without branches that depend on the data
+		v := (*[8]uint32)(vals[i:])
+		group := bit(pass[v[0]]) | bit(pass[v[1]])<<1 | bit(pass[v[2]])<<2 | bit(pass[v[3]])<<3 |
+			bit(pass[v[4]])<<4 | bit(pass[v[5]])<<5 | bit(pass[v[6]])<<6 | bit(pass[v[7]])<<7
+		words[i>>6] |= group << (i & 63)
+	}
+	for i := whole; i < len(vals); i++ {
+		words[i>>6] |= bit(pass[vals[i]]) << (i & 63)
+	}
+	OrBits(out, at, words[:(len(vals)+63)/64])
+}
+
+func bit(set bool) uint64 {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+// Greatest returns the maximum of vals, or 0. It compares four at a time to avoid a dependency
+// chain.
+func Greatest(vals []uint32) uint32 {
+	var a, b, c, d uint32
+	for ; len(vals) >= 4; vals = vals[4:] {
+		a = max(a, vals[0])
+		b = max(b, vals[1])
+		c = max(c, vals[2])
+		d = max(d, vals[3])
+	}
+	for _, v := range vals {
+		a = max(a, v)
+	}
+	return max(a, b, c, d)
 }
 
 func matchRuns(l *Lane, n int, pass []bool, out []uint64, at int) {
@@ -159,7 +188,7 @@ func countBits(words []uint64) (n int) {
 }
 
 func countValues(l *Lane, vals []uint32, selected []uint64, counts []uint32) {
-	if most := slices.Max(vals); int64(most) >= int64(len(counts)) {
+	if most := Greatest(vals); int64(most) >= int64(len(counts)) {
 		l.fail()
 		return
 	}

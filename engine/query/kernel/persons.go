@@ -37,15 +37,41 @@ func (s *OrdinalSet) Add(ordinal uint32) {
 
 // AddEach adds each ordinal to one of some sets, whose number is at the same place in at.
 func AddEach(sets []OrdinalSet, at, ordinals []uint32) {
+	for i := setBits(sets, at, ordinals); i < len(at); i += 1 + setBits(sets, at[i+1:], ordinals[i+1:]) {
+		sets[at[i]].Add(ordinals[i])
+	}
+}
+
+// setBits is AddEach up to the first ordinal for which no bitmap has room, and returns its place. A loop without a call
+// keeps its variables in registers.
+//
+//go:noinline
+func setBits(sets []OrdinalSet, at, ordinals []uint32) int {
 	ordinals = ordinals[:len(at)]
 	for i, set := range at {
-		s := &sets[set]
-		ordinal := ordinals[i]
-		if word := int(ordinal >> 6); word < len(s.bits) { // the usual case, without a call
-			s.bits[word] |= 1 << (ordinal & 63)
-			continue
+		words, ordinal := sets[set].bits, ordinals[i]
+		if int(ordinal>>6) >= len(words) {
+			return i
 		}
-		s.Add(ordinal)
+		words[ordinal>>6] |= 1 << (ordinal & 63)
+	}
+	return len(at)
+}
+
+// AddAll adds ordinals, which must be below N.
+func (s *OrdinalSet) AddAll(ordinals []uint32) {
+	for ; s.bits == nil; ordinals = ordinals[1:] {
+		if len(ordinals) == 0 {
+			return
+		}
+		s.Add(ordinals[0])
+	}
+	if len(s.bits)*64 < s.N {
+		s.lengthen()
+	}
+	words := s.bits
+	for _, ordinal := range ordinals {
+		words.Set(ordinal)
 	}
 }
 

@@ -411,12 +411,16 @@ func (e *evaluator) ids(f *Filter, s *segment.Section, from, to int, out Bits, x
 		return err
 	}
 	verdicts := f.names.of(e.people)
-	for i, person := range e.persons {
-		ref := e.codes[i]
+	for i := 0; ; i++ {
+		i += knownToFail(e.persons[i:], e.codes[i:], verdicts)
+		if i == len(e.persons) {
+			return nil
+		}
+		person, ref := e.persons[i], e.codes[i]
 		known := uint64(0)
 		isUsual := ref&1 != 0 && ref <= usual && int(person) < len(verdicts)
 		if isUsual {
-			known = verdicts[person].Load() >> ((ref - 1) & 63) & 3
+			known = verdicts[person].Load() >> (ref - 1) & 3
 		}
 		if known == 0 {
 			known = fails
@@ -429,7 +433,19 @@ func (e *evaluator) ids(f *Filter, s *segment.Section, from, to int, out Bits, x
 		}
 		out[i>>6] |= known & passes << (i & 63)
 	}
-	return nil
+}
+
+// knownToFail returns how many of the first rows have an id that has failed before.
+func knownToFail(persons, refs []uint32, verdicts []atomic.Uint64) int {
+	refs = refs[:len(persons)]
+	for i, person := range persons {
+		ref := refs[i]
+		isUsual := ref&^(2*usualIDs-2) == 1 && int(person) < len(verdicts)
+		if !isUsual || verdicts[person].Load()>>((ref-1)&63)&fails == 0 {
+			return i
+		}
+	}
+	return len(persons)
 }
 
 // idPasses tests the id that a reference of a row stands for.
@@ -508,15 +524,17 @@ func (e *evaluator) texts(f *Filter, c segment.Column, pass func([]byte) bool, f
 	if dict != nil {
 		return e.codesOf(c, f.table(c, dict, pass), from, to, out, x)
 	}
-	e.codes = grow(e.codes, to-from)
-	texts, err := c.Codes(e.codes, from, to, x)
-	if err != nil {
-		return err
-	}
-	table := passing(texts, pass)
-	for i, code := range e.codes {
-		if table[code] {
-			out.Set(i)
+	for first, end := from, from; first < to; first = end { // block by block, so that no text is copied
+		end = min(first-first%segment.BlockRows+segment.BlockRows, to)
+		e.codes = grow(e.codes, end-first)
+		texts, err := c.Codes(e.codes, first, end, x)
+		if err != nil {
+			return err
+		}
+		for i, code := range e.codes {
+			if code != 0 && pass(texts.At(int(code-1))) {
+				out.Set(first - from + i)
+			}
 		}
 	}
 	return nil

@@ -21,6 +21,7 @@ type Groups struct {
 	recent []recentNumber
 	tables map[textsOf][]uint32 // groups by code of a dictionary; 0 for codes that were not seen
 	table  []uint32             // the same for other texts
+	byCode codeTables           // for fields that have only texts
 
 	byLabel  map[Label]uint32
 	computed *computed // of a field with a function
@@ -352,7 +353,8 @@ type Tuples struct {
 	tuples [][]uint32
 	buf    []byte
 	cols   [][]uint32
-	table  []uint32 // combination by group, if there is one field
+	table  []uint32   // combination by group, if there is one field
+	byCode codeTables // the same by code
 	rows   []uint32
 }
 
@@ -362,7 +364,7 @@ func NewTuples(n int) *Tuples {
 	if n == 2 {
 		t.pairs = map[uint64]uint32{}
 		t.recent = make([]recentPair, 1<<recentBits)
-	} else {
+	} else if n != 1 {
 		t.index = map[string]uint32{}
 	}
 	for range n {
@@ -399,6 +401,9 @@ func (t *Tuples) keyOf(i int) []byte {
 func (t *Tuples) of(i int) uint32 {
 	if t.pairs != nil {
 		return t.ofPair(t.cols[0][i], t.cols[1][i])
+	}
+	if len(t.fields) == 1 {
+		return t.one(t.cols[0][i])
 	}
 	key := t.keyOf(i)
 	n, ok := t.index[string(key)]
@@ -449,14 +454,12 @@ func (t *Tuples) Section(w *Worker, s *segment.Section, fields []Field, dst []ui
 	if err := w.stopped(); err != nil {
 		return err
 	}
-	for f := range fields {
-		t.cols[f] = grow(t.cols[f], to-from)
-		if err := t.fields[f].Read(w, s, fields[f], t.cols[f], from, to); err != nil {
-			return err
-		}
+	if len(fields) == 0 {
+		t.combine(dst)
+		return nil
 	}
-	t.combine(dst)
-	return nil
+	_, err := t.Selected(w, s, fields, dst[:to-from], nil, from, to)
+	return err
 }
 
 // combine writes the combination of each row of cols to dst.
@@ -479,21 +482,27 @@ func (t *Tuples) combine(dst []uint32) {
 	}
 }
 
-// single handles one field: a table maps its groups to combinations.
+// single is combine for one field.
 func (t *Tuples) single(dst []uint32) {
-	groups := t.cols[0]
-	for len(t.table) < t.fields[0].Len() {
+	for i, group := range t.cols[0][:len(dst)] {
+		if int(group) < len(t.table) && t.table[group] != noTuple {
+			dst[i] = t.table[group]
+		} else {
+			dst[i] = t.one(group)
+		}
+	}
+}
+
+// one returns the combination of a group of the only field.
+func (t *Tuples) one(group uint32) uint32 {
+	for len(t.table) <= int(group) {
 		t.table = append(t.table, noTuple)
 	}
-	table := t.table
-	for i := range dst {
-		n := table[groups[i]]
-		if n == noTuple {
-			n = t.of(i)
-			table[groups[i]] = n
-		}
-		dst[i] = n
+	if t.table[group] == noTuple {
+		t.table[group] = uint32(len(t.tuples))
+		t.tuples = append(t.tuples, []uint32{group})
 	}
+	return t.table[group]
 }
 
 const noTuple = ^uint32(0)
@@ -646,11 +655,4 @@ func (t *Tuples) NonEmpty(i uint32) bool {
 		}
 	}
 	return true
-}
-
-// Find returns the combination of a value of the only field.
-func (t *Tuples) Find(value any) (i uint32, ok bool) {
-	t.cols[0] = append(t.cols[0][:0], t.fields[0].Of(value))
-	i, ok = t.index[string(t.keyOf(0))]
-	return i, ok
 }

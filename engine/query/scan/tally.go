@@ -86,7 +86,7 @@ func (t *Tuples) CountDirectory(s *segment.Section, where *Filter, fields []Fiel
 		return true, nil
 	case len(fields) > 1:
 		return false, nil
-	case fields[0].Kind == FieldEvent:
+	case fields[0].Kind == FieldEvent && fields[0].function == nil:
 		add(t.one(t.fields[0].text(batch.KindString, []byte(s.Event()))), n)
 		return true, nil
 	case n < s.Rows():
@@ -216,11 +216,6 @@ func columnsOf(s *segment.Section, f Field) (cols []segment.Column, ok bool, err
 		return cols, true, err
 	}
 	return nil, false, nil
-}
-
-func (t *Tuples) one(group uint32) uint32 {
-	t.cols[0] = append(t.cols[0][:0], group)
-	return t.of(0)
 }
 
 // tally counts the rows that pass with the directory of the section. ok is false if it is not enough.
