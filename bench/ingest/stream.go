@@ -7,7 +7,7 @@ import (
 	"spoor/internal/workload"
 )
 
-// MaxFileEvents is up to how many events are written to a file before they are sent, which takes 9 GB then. More are
+// MaxFileEvents is the largest number of events that are written to a file before they are sent, which takes 9 GB then. More are
 // generated while they are sent. That lowers the events per second, because it takes processor time from the server.
 const MaxFileEvents = 20_000_000
 

@@ -26,7 +26,7 @@ var DocumentedErrors = []ErrorGroup{
 		{"old_nodes", "503", "A node of the cluster runs an older version that does not support the request. Upgrade all nodes first."},
 		{"disk_full", "507", "The disk is full. Reads still work; writes resume when there is space."},
 		{"rate_limited", "429", "The key exceeded its rate."},
-		{"too_many_connections", "503", "The server has reached its connection limit."},
+		{"too_many_connections", "503", "The server has reached its connection limit, `--max-connections`."},
 		{"too_many_queries", "429", "Too many queries are running."},
 		{"too_many_filters", "429", "Clients listen to live events with too many different filters."},
 		{"too_many_jobs", "429", "Too many jobs are running."},

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"runtime/pprof"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -139,7 +140,8 @@ func (c *ingestCmd) Run(ctx context.Context, env *environment, g *globals) error
 			Names:  c.Names, LateDays: c.LateDays, LatePerMille: c.LatePerMille,
 		},
 		From: c.From, Batch: c.Batch, Connections: c.Connections, CrashEvents: c.CrashEvents, Dir: c.Dir,
-		Args: []string{"--memory", c.Memory.String()}, Profile: c.Profile, Key: g.Key,
+		Args:    []string{"--memory", c.Memory.String(), "--max-connections", strconv.Itoa(2 * ingest.MaxConnections)},
+		Profile: c.Profile, Key: g.Key,
 	}
 	if c.Remote {
 		config.Server = g.Server

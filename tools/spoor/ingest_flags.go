@@ -22,6 +22,8 @@ import (
 
 // ingestFlags say how a server or collector takes events.
 type ingestFlags struct {
+	MaxConnections int `help:"How many clients can be connected at once. Each needs an open file and about 50 kB of memory." default:"8192" placeholder:"N"`
+
 	TrustedProxy []netip.Prefix `help:"Networks of proxies whose X-Forwarded-For names the client, such as 10.0.0.0/8." placeholder:"CIDR"`
 
 	SegmentPrefix   string `help:"Path for SDKs of Segment and RudderStack. They can also use the root." default:"/segment" placeholder:"PATH"`
@@ -42,6 +44,7 @@ type ingestFlags struct {
 // options returns the settings of the HTTP server for these flags.
 func (c *ingestFlags) options() (server.Options, error) {
 	o := server.Options{
+		MaxConns:       c.MaxConnections,
 		TrustedProxies: c.TrustedProxy,
 		PlaceholderIDs: c.PlaceholderID,
 		Lateness: governance.Lateness{
@@ -50,6 +53,9 @@ func (c *ingestFlags) options() (server.Options, error) {
 
 			MaxAhead: time.Duration(c.FutureSkew),
 		},
+	}
+	if c.MaxConnections < 1 {
+		return o, fmt.Errorf("--max-connections must be at least 1, not %d", c.MaxConnections)
 	}
 	var err error
 	if c.Geoip != "" {

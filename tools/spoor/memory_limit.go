@@ -4,9 +4,13 @@ import (
 	"bufio"
 	"os"
 	"path/filepath"
+	"runtime/debug"
+	"runtime/metrics"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 )
 
 const (
@@ -19,12 +23,40 @@ const (
 	noLimit = 1 << 60
 )
 
-// memoryLimit returns the soft memory limit for the Go runtime, in bytes.
-func memoryLimit(memory int64) int64 {
+// limitMemory sets the soft memory limit of the Go runtime for a --memory in bytes, until stop is called.
+func limitMemory(memory int64) (stop func()) {
 	if group, ok := containerMemory("/proc/self/cgroup", "/sys/fs/cgroup"); ok {
-		return int64(containerShare * float64(group))
+		debug.SetMemoryLimit(int64(containerShare * float64(group)))
+		return func() {}
 	}
-	return memoryFactor*memory + 256<<20
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	adjust := func() {
+		metrics.Read(live)
+		debug.SetMemoryLimit(memoryLimit(memory, int64(live[0].Value.Uint64())))
+	}
+	adjust()
+	stopped := make(chan struct{})
+	var adjusting sync.WaitGroup
+	adjusting.Go(func() {
+		for seconds := time.Tick(time.Second); ; {
+			select {
+			case <-seconds:
+				adjust()
+			case <-stopped:
+				return
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		adjusting.Wait()
+	}
+}
+
+// memoryLimit returns the limit without a container, in bytes. It stays above what is in use: the ids of people and the
+// filters of eventIds grow with the data, and under a limit that they fill, the server would collect garbage all the time.
+func memoryLimit(memory, inUse int64) int64 {
+	return max(memoryFactor*memory+256<<20, inUse+inUse/2)
 }
 
 // containerMemory returns the smallest memory limit of the control groups of this process and their

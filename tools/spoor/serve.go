@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -148,7 +147,7 @@ func (c *serveCmd) Run(ctx context.Context, env *environment, g *globals) (err e
 		return err
 	}
 	if env.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(memoryLimit(int64(c.Memory)))
+		defer limitMemory(int64(c.Memory))()
 	}
 	defer exitOnSecondSignal(ctx, cfg.Logger)()
 	n, err := node.Open(ctx, cfg)
