@@ -12,6 +12,7 @@ import (
 	"spoor/engine/person"
 	"spoor/engine/query/scan"
 
+	"spoor/index"
 	"spoor/segment"
 )
 
@@ -163,6 +164,15 @@ func (i *Identity) AnonText(person, ref uint32) []byte {
 	i.x.RLock()
 	defer i.x.RUnlock()
 	return i.x.AnonText(person, ref)
+}
+
+// MergedSince returns nil if nobody was merged since a file was written, and otherwise all persons that were ever merged into
+// others. It returns the same pointer until there are more merges.
+func (i *Identity) MergedSince(r *segment.Reader) *index.Persons {
+	if r.Meta().IdentityIndex >= i.v.Merges {
+		return nil
+	}
+	return i.v.Merged
 }
 
 // Touched reports whether a section has persons that were merged since it was written.

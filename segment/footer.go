@@ -43,7 +43,8 @@ type sectionDir struct {
 	unit             uint64
 	persons          ref
 
-	byPath []uint32 // places in columns, ascending by path; nil if there are few
+	byPath []Column // of properties and context, ascending by path
+	paths  []uint32 // of byPath
 
 	dir       ref // page with the fields below
 	firstKeys []uint64

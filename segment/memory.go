@@ -141,7 +141,7 @@ func (r *Reader) load(needs ...Need) error {
 		}
 		if columns := m.w.sections[i].columns; len(columns) > len(d.columns) {
 			d = &sectionDir{firstKeys: d.firstKeys, columns: slices.Clone(columns)}
-			d.sortPaths()
+			d.indexPaths(s)
 			s.dir.Store(d)
 		}
 	}

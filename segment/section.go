@@ -92,24 +92,24 @@ func (s *Section) directory() (*sectionDir, error) {
 	if l.Err() != nil || len(d.columns) == 0 || d.columns[0].kind != kindKeys {
 		return nil, fmt.Errorf("read segment %s: %w", s.r.name, corrupt("columns of %s", s.name))
 	}
-	d.sortPaths()
+	d.indexPaths(s)
 	s.dir.Store(d)
 	return d, nil
 }
 
-// manyColumns is from when on a search by path is faster than a look at each column.
-const manyColumns = 64
-
-func (d *sectionDir) sortPaths() {
-	if len(d.columns) < manyColumns {
-		return
-	}
+// indexPaths prepares the search for the columns of a path, which a query does several times for each section.
+func (d *sectionDir) indexPaths(s *Section) {
+	d.byPath = make([]Column, 0, len(d.columns))
 	for i := range d.columns {
 		if d.columns[i].kind < kindReceived {
-			d.byPath = append(d.byPath, uint32(i))
+			d.byPath = append(d.byPath, Column{s, &d.columns[i]})
 		}
 	}
-	slices.SortStableFunc(d.byPath, func(a, b uint32) int { return cmp.Compare(d.columns[a].path, d.columns[b].path) })
+	slices.SortStableFunc(d.byPath, func(a, b Column) int { return cmp.Compare(a.c.path, b.c.path) })
+	d.paths = make([]uint32, len(d.byPath))
+	for i, c := range d.byPath {
+		d.paths[i] = c.c.path
+	}
 }
 
 // Keys reads the keys of the rows [from, to) into dst, which has that length.
@@ -254,7 +254,7 @@ func (s *Section) metaColumn(kind batch.Kind) (Column, bool, error) {
 	return Column{s, c}, c != nil, err
 }
 
-// Columns returns the columns of a path, one for each kind of value.
+// Columns returns the columns of a path, one for each kind of value. The slice is shared and must not be changed.
 func (s *Section) Columns(path string) ([]Column, error) {
 	if s.isHidden(path) {
 		return nil, nil
@@ -275,23 +275,12 @@ func (s *Section) StoredColumns(path string) ([]Column, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []Column
-	if d.byPath != nil {
-		first, _ := slices.BinarySearchFunc(d.byPath, idx, func(i uint32, path uint32) int { return cmp.Compare(d.columns[i].path, path) })
-		for _, i := range d.byPath[first:] {
-			if d.columns[i].path != idx {
-				break
-			}
-			out = append(out, Column{s, &d.columns[i]})
-		}
-		return out, nil
+	first, _ := slices.BinarySearch(d.paths, idx)
+	end := first
+	for end < len(d.paths) && d.paths[end] == idx {
+		end++
 	}
-	for i := range d.columns {
-		if c := &d.columns[i]; c.kind < kindReceived && c.path == idx {
-			out = append(out, Column{s, c})
-		}
-	}
-	return out, nil
+	return d.byPath[first:end:end], nil
 }
 
 // AllColumns returns the columns of all paths.

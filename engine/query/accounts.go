@@ -7,15 +7,7 @@ import (
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/index"
-	"spoor/segment"
 )
-
-// units are the persons or accounts that a query counts.
-type units interface {
-	scan.Identity
-	// Touched reports whether a section has persons who belong to another unit than when it was written.
-	Touched(s *segment.Section) (bool, error)
-}
 
 // accounts are the people with the same value of a trait, such as a company. For queries, they are one person:
 // the first of them.
@@ -54,9 +46,6 @@ func (a *accounts) members(set index.Bits) index.Bits {
 	}
 	return out
 }
-
-// Touched always returns true: the persons of an account are never stored as one.
-func (a *accounts) Touched(*segment.Section) (bool, error) { return true, nil }
 
 // Name returns the value of the trait.
 func (a *accounts) Name(person uint32) string { return fmt.Sprint(a.trait.Value(person)) }

@@ -174,7 +174,7 @@ func (x *exec) dayEvents(w *scan.Worker, r *rowReader, d *dayData, sel *selectio
 	var refs []eventRef
 	var keys scan.Keys
 	for i, p := range parts {
-		if x.q.User != "" && !p.Remap {
+		if x.q.User != "" && !p.Moves(w.Persons) {
 			persons, err := p.S.Persons()
 			if err != nil {
 				return 0, err

@@ -27,7 +27,7 @@ type exec struct {
 	ctx      context.Context
 	q        *parser.Query
 	view     *engine.View
-	units    units // what the query counts: persons, or accounts
+	units    scan.Identity // what the query counts: persons, or accounts
 	loc      *time.Location
 	now      time.Time
 	from, to int64 // the queried range, microseconds
@@ -88,6 +88,7 @@ type dayData struct {
 type dayFile struct {
 	r        *segment.Reader
 	sections []segment.Section
+	merged   *mergedInFile // see exec.mergedIn
 }
 
 func (e *Engine) newExec(ctx context.Context, q *parser.Query, view *engine.View) (*exec, error) {
@@ -109,7 +110,7 @@ func (e *Engine) newExec(ctx context.Context, q *parser.Query, view *engine.View
 				byDay[day] = i
 				x.days = append(x.days, dayData{day: day})
 			}
-			x.days[i].files = append(x.days[i].files, dayFile{r, sections})
+			x.days[i].files = append(x.days[i].files, dayFile{r, sections, &mergedInFile{}})
 			for s := range sections {
 				if view.Gone(&sections[s]) {
 					continue
@@ -346,13 +347,14 @@ func (x *exec) parts(d *dayData, sel *selection, times scan.Times) ([]scan.Part,
 	var out []scan.Part
 	for f := range d.files {
 		secs := d.files[f].sections
+		first := 0 // index of secs[0] in the day
 		if len(sel.alts) == 1 && !sel.alts[0].any {
 			name := sel.alts[0].name
 			i := sort.Search(len(secs), func(i int) bool { return secs[i].Event() >= name })
 			if i == len(secs) || secs[i].Event() != name {
 				continue
 			}
-			secs = secs[i : i+1]
+			secs, first = secs[i:i+1], i
 		}
 		for i := range secs {
 			s := &secs[i]
@@ -374,11 +376,11 @@ func (x *exec) parts(d *dayData, sel *selection, times scan.Times) ([]scan.Part,
 			if !some {
 				continue
 			}
-			remap, err := x.units.Touched(s)
+			merged, err := x.mergedIn(&d.files[f])
 			if err != nil {
 				return nil, err
 			}
-			out = append(out, scan.Part{S: s, Where: where, Remap: remap})
+			out = append(out, scan.Part{S: s, Where: where, Merged: merged.few.Section(first + i), Remap: merged.many})
 		}
 	}
 	return out, nil

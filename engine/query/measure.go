@@ -406,6 +406,9 @@ func (r *measureReader) findPersons(s *rowRange, from, to int) error {
 		return err
 	}
 	r.rows.persons = scan.Keep(persons, r.selected())
+	if s.Merged != nil {
+		s.Merged.Replace(r.rows.persons)
+	}
 	if s.Remap {
 		for i, person := range r.rows.persons {
 			r.rows.persons[i] = r.w.Person(person)

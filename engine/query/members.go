@@ -177,7 +177,7 @@ func (r *measureReader) findMemberPersons(s *rowRange, rows []uint32) {
 	r.rows.persons = resize(r.rows.persons, len(rows))
 	for i, row := range rows {
 		person := segment.KeyPerson(r.keys[row])
-		if s.Remap {
+		if s.Remap || s.Merged != nil {
 			person = r.w.Person(person)
 		}
 		r.rows.persons[i] = person

@@ -55,8 +55,10 @@ type Engine struct {
 	cache  *resultCache[string, Result]
 	// partials are the values of parts of segments, see partial.go.
 	partials *resultCache[partialKey, *partialCells]
-	workers  sync.Pool // of *scan.Worker, for their buffers
-	funnels  sync.Pool // of *kernel.Funnel
+	// merged has the rows of merged persons, see merged.go.
+	merged  *resultCache[fileDay, keptMerged]
+	workers sync.Pool // of *scan.Worker, for their buffers
+	funnels sync.Pool // of *kernel.Funnel
 
 	mu      sync.Mutex
 	running map[*exec]struct{}
@@ -73,6 +75,7 @@ func New(store Store, limits Limits, now func() time.Time) *Engine {
 	return &Engine{
 		store: store, limits: limits, now: now, cache: newResultCache[string, Result](limits.Cache),
 		partials: newResultCache[partialKey, *partialCells](limits.Cache),
+		merged:   newResultCache[fileDay, keptMerged](mergedCacheFactor * limits.Cache),
 		running:  map[*exec]struct{}{},
 		workers:  sync.Pool{New: func() any { return &scan.Worker{} }},
 		funnels:  sync.Pool{New: func() any { return &kernel.Funnel{} }},

@@ -41,22 +41,28 @@ func (c *resultCache[K, V]) Get(key K) (value V, ok bool) {
 	return e.Value.(*cacheEntry[K, V]).value, true
 }
 
-// Put stores a value that takes some bytes together with its key, unless that is more than an eighth of the cache.
+// Put stores or replaces a value that takes some bytes together with its key, unless that is more than an eighth of the cache.
 func (c *resultCache[K, V]) Put(key K, value V, bytes int64) {
 	bytes += cacheEntryBytes
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if bytes > c.maxBytes/8 || c.byKey[key] != nil {
+	if bytes > c.maxBytes/8 {
 		return
+	}
+	if old := c.byKey[key]; old != nil {
+		c.remove(old)
 	}
 	c.byKey[key] = c.recent.PushFront(&cacheEntry[K, V]{key, value, bytes})
 	c.bytes += bytes
 	for c.bytes > c.maxBytes {
-		last := c.recent.Back()
-		e := c.recent.Remove(last).(*cacheEntry[K, V])
-		delete(c.byKey, e.key)
-		c.bytes -= e.bytes
+		c.remove(c.recent.Back())
 	}
+}
+
+func (c *resultCache[K, V]) remove(element *list.Element) {
+	e := c.recent.Remove(element).(*cacheEntry[K, V])
+	delete(c.byKey, e.key)
+	c.bytes -= e.bytes
 }
 
 func (c *resultCache[K, V]) Bytes() int64 {

@@ -530,6 +530,7 @@ func (x *exec) personSets(sel *selection, times scan.Times, b *timeBuckets) ([]i
 // storedSet is a set of persons that is stored in a segment.
 type storedSet struct {
 	persons func() (*index.Persons, error)
+	merged  *scan.Merged
 	remap   bool
 }
 
@@ -544,6 +545,9 @@ func (s storedSet) into(set, spare index.Bits, id scan.Identity) error {
 			set.Put(p)
 		} else {
 			set.OrPersons(p, spare)
+		}
+		if s.merged != nil {
+			s.merged.ReplaceIn(scan.Bits(set))
 		}
 		return nil
 	}
@@ -569,18 +573,14 @@ func (x *exec) sortParts(d *dayData, sel *selection, times scan.Times, b *timeBu
 	for f := range d.files {
 		if whole {
 			file := &d.files[f]
-			remap := false
-			for i := range file.sections {
-				touched, err := x.units.Touched(&file.sections[i])
-				if err != nil {
-					return err
-				}
-				remap = remap || touched
+			merged, err := x.mergedIn(file)
+			if err != nil {
+				return err
 			}
 			to := b.Of(max(int64(d.day)*segment.MicrosPerDay, b.Starts[0]))
 			stored[to] = append(stored[to], storedSet{
 				func() (*index.Persons, error) { return file.r.Persons(d.day) },
-				remap,
+				merged.few, merged.many,
 			})
 		}
 	}
@@ -595,7 +595,7 @@ func (x *exec) sortParts(d *dayData, sel *selection, times scan.Times, b *timeBu
 		s := p.S
 		if p.Where == nil && s.MinTime() >= times.From && s.MaxTime() < times.To {
 			if to := b.Of(s.MinTime()); to == b.Of(s.MaxTime()) {
-				stored[to] = append(stored[to], storedSet{s.Persons, p.Remap})
+				stored[to] = append(stored[to], storedSet{s.Persons, p.MergedOfDay(), p.Remap})
 				continue
 			}
 		}

@@ -113,7 +113,7 @@ func (r *rowReader) span(p *scan.Part, columns []segment.Column, from, to int, r
 	if len(order) <= fewRows {
 		for _, i := range order {
 			at, person := int(refs[i].row), refs[i].person
-			if p.Remap {
+			if p.Moves(scan.Persons{Lo: person, Hi: person + 1}) {
 				var key [1]uint64
 				if err := s.Keys(key[:], at, at+1, &r.scratch); err != nil {
 					return err

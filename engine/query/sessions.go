@@ -579,15 +579,13 @@ func (x *exec) dayFiles(d *dayData, sels, voids []*selection, everything bool,
 					f.Take[i].Where = scan.And(mask.Where, common)
 				}
 			}
-			if f.Take[i].Rows {
-				touched, err := x.units.Touched(s)
-				if err != nil {
-					return nil, err
-				}
-				f.Remap = f.Remap || touched
-			}
 		}
 		if wanted {
+			merged, err := x.mergedIn(&d.files[fi])
+			if err != nil {
+				return nil, err
+			}
+			f.Merged, f.Remap = merged.few, merged.many
 			out = append(out, f)
 		}
 	}

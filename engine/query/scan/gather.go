@@ -73,14 +73,14 @@ type run struct{ person, first uint32 }
 // Bytes estimates the memory that Each needs for the collected events.
 func (g *Gather) Bytes() int64 { return g.bytes }
 
-// source is a section with the values of its rows, beginning at row first. A nil slice means that all rows have the
+// source is a section with the values of its rows. A nil slice means that all rows have the
 // same value.
 type source struct {
 	file    *StepFile
 	fileAt  int // index of the file
 	section int
 	ready   bool
-	first   uint32
+	rows    spans  // of the slices; nil if there are none
 	step    uint64 // steps that all rows match
 	void    uint64
 	tag     uint32
@@ -124,7 +124,10 @@ func (g *Gather) Add(w *Worker, files []StepFile, times Times) (int, error) {
 		if g.Pause > 0 && person == last && n >= first+2 && isOther(&events[n-1]) && t-events[n-2].Time <= g.Pause {
 			n-- // there is no pause without the event before
 		}
-		row := rows[i] - of.first
+		row := uint32(0)
+		if of.rows != nil {
+			row = of.rows.index(rows[i])
+		}
 		e := &events[n]
 		*e = kernel.Event{Time: t, Steps: of.step, Void: of.void, Tag: of.tag}
 		if of.steps != nil {
@@ -174,7 +177,7 @@ func (g *Gather) read(w *Worker, files []StepFile, times Times) (keys []uint64, 
 			total += section.Rows()
 			if file.Take[s].Rows {
 				selected += section.Rows()
-				parts = append(parts, Part{S: section, Where: file.Take[s].Where, Remap: file.Remap})
+				parts = append(parts, file.part(s))
 				sourceOf = append(sourceOf, uint32(len(g.sources)))
 			}
 			g.sources = append(g.sources, source{file: file, fileAt: f, section: s, tag: file.Take[s].Mark})
@@ -205,6 +208,10 @@ type tie struct {
 	place  int // in the order of its file
 }
 
+func compareStored(a, b tie) int {
+	return cmp.Or(cmp.Compare(a.source, b.source), cmp.Compare(a.row, b.row))
+}
+
 // settleTies orders events of one person and time by arrival. Only the order of the whole file has that, so it is
 // only read if several sections have such events.
 func (g *Gather) settleTies(w *Worker, files []StepFile) error {
@@ -231,7 +238,7 @@ func (g *Gather) settleTies(w *Worker, files []StepFile) error {
 	if ties == nil {
 		return nil
 	}
-	slices.SortFunc(ties, func(a, b tie) int { return cmp.Or(cmp.Compare(a.source, b.source), cmp.Compare(a.row, b.row)) })
+	slices.SortFunc(ties, compareStored)
 	first := 0 // source of the file
 	for f := range files {
 		if tied[f] {
@@ -263,7 +270,7 @@ func (w *Worker) places(f *DayFile, ties []tie, first uint32) error {
 	}
 	next := make([]int, len(f.Sections)) // tie of each section
 	for s := range next {
-		next[s], _ = slices.BinarySearchFunc(ties, first+uint32(s), func(t tie, s uint32) int { return cmp.Compare(t.source, s) })
+		next[s], _ = slices.BinarySearchFunc(ties, tie{source: first + uint32(s), row: uint32(w.cursors[s].from)}, compareStored)
 	}
 	for place, s := range w.line {
 		c := &w.cursors[s]
@@ -274,7 +281,13 @@ func (w *Worker) places(f *DayFile, ties []tie, first uint32) error {
 		}
 		c.at++
 	}
-	return nil
+	moved, err := w.movedInFile(f)
+	for place, m := range moved {
+		if i, ok := slices.BinarySearchFunc(ties, tie{source: first + m.section, row: m.row}, compareStored); ok {
+			ties[i].place = len(w.line) + place
+		}
+	}
+	return err
 }
 
 // replay is read with the order that the files store.
@@ -303,40 +316,34 @@ func (g *Gather) values(w *Worker, out *source) (err error) {
 	sec := &out.file.Sections[out.section]
 	filters := out.file.Steps[out.section]
 	isFiltered := slices.ContainsFunc(filters, func(s StepFilter) bool { return s.Where != nil })
-	from, to := 0, 0
 	if isFiltered || len(g.HoldFields) > 0 || len(g.Fields) > 0 || g.Value != nil {
-		to = sec.Rows()
-		if !out.file.Remap {
-			if from, to, err = w.rowsOf(sec); err != nil {
-				return err
-			}
+		if out.rows, err = w.spansOf(out.file.part(out.section)); err != nil {
+			return err
 		}
 	}
-	out.first = uint32(from)
-	if err := w.masks(out, filters, from, to); err != nil {
+	if err := w.masks(out, filters); err != nil {
 		return err
 	}
 	if len(g.HoldFields) > 0 {
-		if out.holds, err = g.holds(w, sec, from, to); err != nil {
+		if out.holds, err = g.holds(w, sec, out.rows); err != nil {
 			return err
 		}
 	}
 	if len(g.Fields) > 0 {
-		out.tags = make([]uint32, to-from)
-		if err := g.Groups.Section(w, sec, g.Fields, out.tags, from, to); err != nil {
+		if out.tags, err = readSpans(out.rows, nil, g.Groups.reader(w, sec, g.Fields)); err != nil {
 			return err
 		}
 	}
 	if g.Value != nil {
-		out.nums, err = w.numbers(sec, *g.Value, from, to)
+		out.nums, err = readSpans(out.rows, nil, w.numberReader(sec, *g.Value))
 	}
 	return err
 }
 
 // holds returns the group of the shared values of each row, or 0 if one is missing.
-func (g *Gather) holds(w *Worker, s *segment.Section, from, to int) ([]uint32, error) {
-	out := make([]uint32, to-from)
-	if err := g.HoldGroups.Section(w, s, g.HoldFields, out, from, to); err != nil {
+func (g *Gather) holds(w *Worker, s *segment.Section, rows spans) ([]uint32, error) {
+	out, err := readSpans(rows, nil, g.HoldGroups.reader(w, s, g.HoldFields))
+	if err != nil {
 		return nil, err
 	}
 	for i, t := range out {
@@ -354,8 +361,8 @@ func (t *Tuples) Complete(i uint32) bool {
 	return !slices.Contains(t.tuples[i], 0)
 }
 
-// masks sets the steps and exclusions that the rows [from, to) match.
-func (w *Worker) masks(out *source, filters []StepFilter, from, to int) error {
+// masks sets the steps and exclusions that the rows match.
+func (w *Worker) masks(out *source, filters []StepFilter) (err error) {
 	for _, filter := range filters {
 		always, some := &out.step, &out.steps
 		if filter.Void {
@@ -366,17 +373,17 @@ func (w *Worker) masks(out *source, filters []StepFilter, from, to int) error {
 			*always |= bit
 			continue
 		}
-		if *some == nil {
-			*some = make([]uint64, to-from)
-		}
-		w.sel = w.sel.resize(to - from)
-		if err := w.eval.run(filter.Where, &out.file.Sections[out.section], from, to, w.sel, &w.x); err != nil {
-			return err
-		}
-		for i := range *some {
-			if w.sel.Has(i) {
-				(*some)[i] |= bit
+		*some, err = readSpans(out.rows, *some, func(masks []uint64, from, to int) error { // keeps the bits of other filters
+			passes, err := w.Select(filter.Where, &out.file.Sections[out.section], from, to)
+			for i := range masks {
+				if passes.Has(i) {
+					masks[i] |= bit
+				}
 			}
+			return err
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -451,26 +458,14 @@ func (g *Gather) Each(persons Persons, f func(person uint32, events []kernel.Eve
 // Numbers reads a numeric field of each key into dst; NaN without a number.
 func (w *Worker) Numbers(parts []Part, keys *Keys, field Field, dst []float64) ([]float64, error) {
 	dst = grow(dst, len(keys.K))
-	byPart := make([][]float64, len(parts))
-	for i, p := range keys.Part {
-		if byPart[p] == nil {
-			var err error
-			if byPart[p], err = w.numbers(parts[p].S, field, 0, parts[p].S.Rows()); err != nil {
-				return nil, err
-			}
-		}
-		dst[i] = byPart[p][keys.Row[i]]
-	}
-	return dst, nil
+	return dst, readKeyed(parts, keys, dst, &w.keyedNumbers, func(s *segment.Section) readRange[float64] { return w.numberReader(s, field) })
 }
 
-// numbers reads a numeric field of the rows [from, to); NaN without a number.
-func (w *Worker) numbers(s *segment.Section, field Field, from, to int) ([]float64, error) {
-	out := make([]float64, to-from)
-	return out, w.ReadNumbers(s, field, out, from, to)
+func (w *Worker) numberReader(s *segment.Section, field Field) readRange[float64] {
+	return func(dst []float64, from, to int) error { return w.ReadNumbers(s, field, dst, from, to) }
 }
 
-// ReadNumbers is numbers with a buffer of the caller.
+// ReadNumbers writes a numeric field of the rows [from, to) to out; NaN without a number.
 func (w *Worker) ReadNumbers(s *segment.Section, field Field, out []float64, from, to int) error {
 	switch {
 	case field.ArrayPath() != "":

@@ -507,10 +507,9 @@ func (t *Tuples) one(group uint32) uint32 {
 
 const noTuple = ^uint32(0)
 
-// rowSpan is a range of rows [lo, hi) of a part. The value of row r is at index at+r.
-type rowSpan struct {
-	lo, hi uint32
-	at     int
+// reader returns a function that reads the combinations of a section.
+func (t *Tuples) reader(w *Worker, s *segment.Section, fields []Field) readRange[uint32] {
+	return func(dst []uint32, from, to int) error { return t.Section(w, s, fields, dst, from, to) }
 }
 
 // Rows writes the combinations of the rows of keys to dst.
@@ -518,7 +517,7 @@ func (t *Tuples) Rows(w *Worker, parts []Part, keys *Keys, fields []Field, dst [
 	if len(keys.K) == 0 {
 		return nil
 	}
-	if len(parts) == 1 && !parts[0].Remap { // rows ascend
+	if len(parts) == 1 && !parts[0].Moves(w.Persons) { // rows ascend
 		lo, hi := int(keys.Row[0]), int(keys.Row[len(keys.Row)-1])+1
 		if hi-lo == len(keys.K) {
 			return t.Section(w, parts[0].S, fields, dst, lo, hi)
@@ -532,36 +531,7 @@ func (t *Tuples) Rows(w *Worker, parts []Part, keys *Keys, fields []Field, dst [
 		}
 		return nil
 	}
-	spans := make([]rowSpan, len(parts))
-	for i, part := range keys.Part {
-		s, row := &spans[part], keys.Row[i]
-		if s.hi == 0 {
-			s.lo = row
-		}
-		s.lo, s.hi = min(s.lo, row), max(s.hi, row+1)
-	}
-	total := 0
-	for _, s := range spans {
-		total += int(s.hi - s.lo)
-	}
-	t.rows = grow(t.rows, total)
-	at := 0
-	for p := range spans {
-		s := &spans[p]
-		n := int(s.hi - s.lo)
-		if n == 0 {
-			continue
-		}
-		s.at = at - int(s.lo)
-		if err := t.Section(w, parts[p].S, fields, t.rows[at:at+n], int(s.lo), int(s.hi)); err != nil {
-			return err
-		}
-		at += n
-	}
-	for i := range keys.K {
-		dst[i] = t.rows[spans[keys.Part[i]].at+int(keys.Row[i])]
-	}
-	return nil
+	return readKeyed(parts, keys, dst, &w.keyedGroups, func(s *segment.Section) readRange[uint32] { return t.reader(w, s, fields) })
 }
 
 // Empty adds the combination of no fields.
@@ -574,7 +544,7 @@ func (t *Tuples) Empty() {
 // Timeline returns the combinations of the events of a timeline, which must have rows.
 func (t *Tuples) Timeline(w *Worker, files []DayFile, line *Timeline, fields []Field, dst []uint32) ([]uint32, error) {
 	type groupsOf struct { // the rows of a section that belong to the persons of the worker
-		first  int
+		rows   spans
 		groups []uint32
 	}
 	bySection := make([][]groupsOf, len(files))
@@ -585,20 +555,15 @@ func (t *Tuples) Timeline(w *Worker, files []DayFile, line *Timeline, fields []F
 		f, s := line.File[i], line.Section[i]
 		of := &bySection[f][s]
 		if of.groups == nil {
-			section := &files[f].Sections[s]
-			from, to := 0, section.Rows()
-			if !files[f].Remap {
-				var err error
-				if from, to, err = w.rowsOf(section); err != nil {
-					return nil, err
-				}
+			var err error
+			if of.rows, err = w.spansOf(files[f].part(int(s))); err != nil {
+				return nil, err
 			}
-			*of = groupsOf{from, make([]uint32, to-from)}
-			if err := t.Section(w, section, fields, of.groups, from, to); err != nil {
+			if of.groups, err = readSpans(of.rows, nil, t.reader(w, &files[f].Sections[s], fields)); err != nil {
 				return nil, err
 			}
 		}
-		dst = append(dst, of.groups[int(line.Row[i])-of.first])
+		dst = append(dst, of.groups[of.rows.index(line.Row[i])])
 	}
 	return dst, nil
 }

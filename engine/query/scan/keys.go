@@ -20,12 +20,27 @@ type Part struct {
 	S *segment.Section
 	// Where is a filter for rows; nil for all.
 	Where *Filter
-	// Remap is set if persons of the section were merged since it was written.
+	// Merged is set if a few persons of the section's day and file were merged since it was written.
+	Merged *MergedSection
+	// Remap is set instead if many persons have another ordinal now. Each worker then reads all rows.
 	Remap bool
 }
 
+// MergedOfDay returns the merged persons of the part's day and file, or nil.
+func (p *Part) MergedOfDay() *Merged {
+	if p.Merged == nil {
+		return nil
+	}
+	return p.Merged.Merged
+}
+
+// Moves reports whether the rows of a range of persons can be others than those stored under their ordinals.
+func (p *Part) Moves(r Persons) bool { return p.Remap || p.MergedOfDay().Affects(r) }
+
 // Times is a range of event time [From, To) in microseconds.
 type Times struct{ From, To int64 }
+
+func (r Times) has(t int64) bool { return r.From <= t && t < r.To }
 
 // Keys are selected rows of one day, sorted by person, time and arrival.
 type Keys struct {
@@ -55,10 +70,17 @@ type Worker struct {
 
 	counts, counted []uint32 // of CountSelected: rows by code, and of the codes in the section
 
+	splicer      splicer
+	block        []uint64   // keys, to find the rows of merged persons
+	passes       Bits       // of these rows
+	keyedGroups  [][]uint32 // buffers of readKeyed
+	keyedNumbers [][]float64
+
 	gathered gathered
 	cursors  []cursor
 	arena    []uint64 // keys of the cursors
 	line     []uint32
+	lines    []Timeline // of the files of a day
 	// state of Pieces; nil until its first call.
 	replayed *replay
 }
@@ -80,14 +102,6 @@ func (w *Worker) KeysOf(wanted []uint64, day int32, parts []Part, times Times, w
 	lists := w.lists[:len(parts)]
 	for i := range parts {
 		lists[i].reset()
-		if !parts[i].Remap {
-			if out, err := w.outside(parts[i].S.Reader(), day); out || err != nil {
-				if err != nil {
-					return err
-				}
-				continue
-			}
-		}
 		if err := w.part(wanted, day, i, parts[i], times, withRows, &lists[i]); err != nil {
 			return err
 		}
@@ -97,6 +111,14 @@ func (w *Worker) KeysOf(wanted []uint64, day int32, parts []Part, times Times, w
 }
 
 func (w *Worker) part(wanted []uint64, day int32, index int, p Part, times Times, withRows bool, out *Keys) error {
+	if err := w.storedKeys(wanted, day, index, p, times, withRows, out); err != nil || !p.MergedOfDay().Affects(w.Persons) {
+		return err
+	}
+	return w.moveKeys(wanted, day, index, p, times, withRows, out)
+}
+
+// storedKeys reads a part without regard to Merged.
+func (w *Worker) storedKeys(wanted []uint64, day int32, index int, p Part, times Times, withRows bool, out *Keys) error {
 	s := p.S
 	from, to := 0, s.Rows()
 	if !p.Remap {
@@ -258,6 +280,9 @@ func sortKeys(k *Keys, withRows bool) {
 	}
 }
 
+// unevenLists is from which ratio of their lengths on two lists are merged by stretches, and not row by row.
+const unevenLists = 8
+
 // merge merges sorted lists. Equal keys keep the order of the lists.
 func (w *Worker) merge(lists []Keys, withRows bool, out *Keys) {
 	for len(lists) > 1 {
@@ -268,6 +293,11 @@ func (w *Worker) merge(lists []Keys, withRows bool, out *Keys) {
 				continue
 			}
 			a, b := &lists[2*i], &lists[2*i+1]
+			if len(b.K)*unevenLists < len(a.K) || len(a.K)*unevenLists < len(b.K) {
+				w.splicer.insert(a, b, withRows)
+				lists[i], lists[2*i] = lists[2*i], lists[i]
+				continue
+			}
 			merge2(a, b, withRows, &w.spare)
 			lists[2*i], w.spare = w.spare, lists[2*i]
 			lists[i], lists[2*i] = lists[2*i], lists[i]
@@ -429,6 +459,9 @@ func (w *Worker) For(persons Persons, id Identity) *Worker {
 // block must be read to find its end.
 func (w *Worker) rowsOf(s *segment.Section) (from, to int, err error) {
 	if err := w.stopped(); err != nil {
+		return 0, 0, err
+	}
+	if outside, err := w.outside(s.Reader(), s.Day()); err != nil || outside && !s.Erased() {
 		return 0, 0, err
 	}
 	lo, hi := uint64(w.Persons.Lo), uint64(w.Persons.Hi)

@@ -67,7 +67,7 @@ func (w *Worker) apart(files []DayFile) (apart []*DayFile, ok bool, err error) {
 	var spans []span
 	for i := range files {
 		f := &files[i]
-		if f.Remap {
+		if f.moves(w.Persons) {
 			return nil, false, nil
 		}
 		out, err := w.outside(f.R, f.Day)
@@ -133,7 +133,7 @@ func (w *Worker) piecesOf(f *DayFile, times Times, gap uint64, each func(*kernel
 
 // windows prepares to read the n events of a file from index first. ok is false if some do not count.
 func (w *Worker) windows(f *DayFile, times Times) (first, n int, ok bool, err error) {
-	if f.Remap || len(f.Sections) > maxWindows {
+	if f.moves(w.Persons) || len(f.Sections) > maxWindows {
 		return 0, 0, false, nil
 	}
 	if w.replayed == nil {

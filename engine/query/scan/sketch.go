@@ -1,9 +1,8 @@
 package scan
 
 import (
+	"hash/maphash"
 	"math/bits"
-
-	"github.com/cespare/xxhash/v2"
 
 	"spoor/segment"
 	"spoor/segment/batch"
@@ -28,6 +27,9 @@ const (
 	rowsPerCounter = 32
 	maxCounters    = 1 << 20
 )
+
+// sketchSeed is that of all sketches, so that they can be merged.
+var sketchSeed = maphash.MakeSeed()
 
 // NewSketch returns an empty sketch for about so many rows.
 func NewSketch(rows int) *Sketch {
@@ -104,7 +106,9 @@ func (k *Sketch) flush() {
 	k.dict = nil
 }
 
-func (k *Sketch) counterOf(text []byte) int { return int(xxhash.Sum64(text)) & (len(k.counters) - 1) }
+func (k *Sketch) counterOf(text []byte) int {
+	return int(maphash.Bytes(sketchSeed, text)) & (len(k.counters) - 1)
+}
 
 // Counters returns the counters, which must not be changed.
 func (k *Sketch) Counters() []int64 {

@@ -143,7 +143,9 @@ func (t *Tuples) countValues(s *segment.Section, field Field, n int, values func
 		return false, err
 	}
 	// An explicit null counts as missing.
-	cols = slices.DeleteFunc(cols, func(c segment.Column) bool { return c.Kind() == batch.KindNull })
+	if isNull := func(c segment.Column) bool { return c.Kind() == batch.KindNull }; slices.ContainsFunc(cols, isNull) {
+		cols = slices.DeleteFunc(slices.Clone(cols), isNull)
+	}
 	if len(cols) == 0 {
 		add(t.one(0), n)
 		return true, nil

@@ -14,9 +14,18 @@ type DayFile struct {
 	Sections []segment.Section
 	// Take says what to read of each section.
 	Take []Take
-	// Remap is set if persons of the file were merged since it was written.
-	Remap bool
+	// Merged and Remap are those of Part.
+	Merged *Merged
+	Remap  bool
 }
+
+// part returns what to read of a section.
+func (f *DayFile) part(i int) Part {
+	return Part{S: &f.Sections[i], Where: f.Take[i].Where, Merged: f.Merged.Section(i), Remap: f.Remap}
+}
+
+// moves is Part.Moves for a file.
+func (f *DayFile) moves(r Persons) bool { return f.Remap || f.Merged.Affects(r) }
 
 // Take says what to read of a section.
 type Take struct {
@@ -47,25 +56,51 @@ func (t *Timeline) reset() {
 // Timeline collects the events of a day from all files that hold it.
 func (w *Worker) Timeline(files []DayFile, times Times, withRows bool, out *Timeline) error {
 	out.reset()
-	remapped := false
+	w.lines = grow(w.lines, len(files))
+	lines := w.lines[:0]
 	for i := range files {
-		if len(files) > 1 && !files[i].Remap {
-			if out, err := w.outside(files[i].R, files[i].Day); out || err != nil {
-				if err != nil {
-					return err
-				}
-				continue
-			}
-		}
-		if err := w.replay(uint16(i), &files[i], times, withRows, out); err != nil {
+		line := &w.lines[len(lines)]
+		if err := w.fileTimeline(uint16(i), &files[i], times, withRows, line); err != nil {
 			return err
 		}
-		remapped = remapped || files[i].Remap
+		if len(line.K) > 0 {
+			lines = lines[:len(lines)+1]
+		}
 	}
-	if len(files) > 1 || remapped {
-		out.sort(withRows)
+	for step := 1; step < len(lines); step *= 2 { // neighbours, so that older files stay first
+		for i := 0; i+step < len(lines); i += 2 * step {
+			second := len(lines[i].K)
+			lines[i].append(&lines[i+step])
+			w.splicer.timeline(&lines[i], second, nil, withRows)
+		}
+	}
+	if len(lines) > 0 {
+		*out, lines[0] = lines[0], *out
 	}
 	return nil
+}
+
+// fileTimeline is Timeline for one file.
+func (w *Worker) fileTimeline(file uint16, f *DayFile, times Times, withRows bool, out *Timeline) error {
+	out.reset()
+	if err := w.replay(file, f, times, withRows, out); err != nil {
+		return err
+	}
+	if f.Remap {
+		out.sort(withRows)
+	}
+	if f.Merged.Affects(w.Persons) {
+		return w.moveTimeline(file, f, times, withRows, out)
+	}
+	return nil
+}
+
+func (t *Timeline) append(o *Timeline) {
+	t.K = append(t.K, o.K...)
+	t.Mark = append(t.Mark, o.Mark...)
+	t.File = append(t.File, o.File...)
+	t.Section = append(t.Section, o.Section...)
+	t.Row = append(t.Row, o.Row...)
 }
 
 // cursor is a position in a section.
@@ -249,7 +284,7 @@ func (t *Timeline) Keep(wanted func(key uint64) bool) {
 	t.File, t.Section, t.Row = t.File[:n], t.Section[:n], t.Row[:n]
 }
 
-// sort sorts by key. Equal keys keep their order: older files first.
+// sort sorts by key. Equal keys keep their order.
 func (t *Timeline) sort(withRows bool) {
 	if slices.IsSorted(t.K) {
 		return
@@ -264,7 +299,7 @@ func (t *Timeline) sort(withRows bool) {
 	}
 }
 
-// mergeRuns returns the stable order of keys that consist of a few sorted runs, mostly one per file.
+// mergeRuns returns the stable order of keys that consist of sorted runs.
 func mergeRuns(keys []uint64) []uint32 {
 	order, spare := make([]uint32, len(keys)), make([]uint32, len(keys))
 	var ends []int

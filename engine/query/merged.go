@@ -1,0 +1,89 @@
+package query
+
+import (
+	"sync"
+	"weak"
+
+	"spoor/engine/query/scan"
+	"spoor/index"
+	"spoor/segment"
+)
+
+// mergedInFile says how a query reads a day of a file in which persons may belong to another unit by now.
+type mergedInFile struct {
+	once sync.Once
+	few  *scan.Merged // nil if there are none, or many
+	many bool         // so that the person of each row is looked up
+	err  error
+}
+
+type fileDay struct {
+	file weak.Pointer[segment.Reader] // does not keep the segment in memory
+	day  int32
+}
+
+// keptMerged is what an earlier query found in a day of a file.
+type keptMerged struct {
+	all weak.Pointer[index.Persons] // the merged persons of the store at that time
+	few *scan.Merged
+}
+
+// A day of a file has many merged persons if they are more than minManyMerged, and more than one of manyMergedShare.
+const (
+	minManyMerged   = 256
+	manyMergedShare = 4
+)
+
+// mergedCacheFactor times Limits.Cache is the memory for the rows of merged persons. A usual store needs less than a byte of it
+// per event.
+const mergedCacheFactor = 8
+
+// mergedIn returns the merged persons of a day of a file.
+func (x *exec) mergedIn(f *dayFile) (*mergedInFile, error) {
+	m := f.merged
+	m.once.Do(func() {
+		if _, ok := x.units.(*accounts); ok { // the persons of an account are never stored as one
+			m.many = true
+			return
+		}
+		m.few, m.many, m.err = x.findMerged(f)
+	})
+	return m, m.err
+}
+
+// findMerged reuses what earlier queries found, unless persons of this very day and file were merged since.
+func (x *exec) findMerged(f *dayFile) (few *scan.Merged, many bool, err error) {
+	id := x.view.Identity
+	all := id.MergedSince(f.r)
+	if all == nil {
+		return nil, false, nil
+	}
+	key := fileDay{weak.Make(f.r), f.sections[0].Day()}
+	kept, _ := x.e.merged.Get(key)
+	if kept.all.Value() == all {
+		return kept.few, false, nil
+	}
+	persons, err := f.r.Persons(key.day)
+	if err != nil {
+		return nil, false, err
+	}
+	stored := persons.And(all).AppendOrdinals(nil)
+	if len(stored) > max(minManyMerged, persons.Count()/manyMergedShare) {
+		return nil, true, nil
+	}
+	current := make([]uint32, len(stored))
+	for i, person := range stored {
+		current[i] = id.Person(person)
+	}
+	bytes := 0
+	if len(stored) > 0 {
+		if few = kept.few; few == nil || !few.Equal(stored, current) {
+			few = scan.NewMerged(stored, current, len(f.sections))
+		}
+		for i := range f.sections {
+			bytes += (2 + f.sections[i].Rows()*len(stored)/persons.Count()) * scan.BytesPerMovedRow
+		}
+	}
+	x.e.merged.Put(key, keptMerged{weak.Make(all), few}, int64(bytes))
+	return few, false, nil
+}
