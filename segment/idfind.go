@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math/bits"
 	"slices"
+	"sync/atomic"
 
 	"spoor/index"
 	"spoor/segment/batch"
@@ -22,30 +24,74 @@ func (r *Reader) HasID(id batch.ID, text []byte) (bool, error) {
 	if text != nil && !r.textIDs {
 		return false, nil
 	}
-	bloom := r.bloom.Load()
-	if bloom == nil {
-		b, err := r.region(r.filter)
-		if err != nil {
-			return false, fmt.Errorf("read segment %s: %w", r.name, err)
-		}
-		if bloom, err = index.ParseBloom(b); err != nil {
-			return false, fmt.Errorf("read segment %s: filter: %w", r.name, err)
-		}
-		r.bloom.Store(bloom)
+	filters, err := r.loadIDFilters()
+	if err != nil {
+		return false, err
 	}
-	if !bloom.Has(id.Hash(text != nil)) {
+	hash := id.Hash(text != nil)
+	if !filters.file.Has(hash) {
 		return false, nil
 	}
 	for i := range r.ids {
-		more, err := r.findID(&r.ids[i], id, text, func(int, int) bool { return false })
+		dir, block := &r.ids[i], &filters.blocks[i]
+		if filter := block.filter.Load(); filter != nil && !filter.Has(blockHash(hash)) {
+			continue
+		}
+		more, err := r.findID(dir, id, text, func(int, int) bool { return false })
 		if err != nil {
 			return false, err
 		}
 		if !more {
 			return true, nil
 		}
+		if block.misses.Add(1) == int64(len(dir.pages)) {
+			block.filter.Store(r.newBlockFilter(dir))
+		}
 	}
 	return false, nil
+}
+
+// idFilters tell where an id is not.
+//
+// A false positive of the file's filter costs a page of each block, and a large store has thousands of blocks. So a block gets
+// a filter of its own, in memory only, once as many pages were read in vain as it takes to build one. That takes another byte
+// per id, and saves 97 % of these reads.
+type idFilters struct {
+	file   *index.Bloom
+	blocks []blockFilter
+}
+
+type blockFilter struct {
+	misses atomic.Int64
+	filter atomic.Pointer[index.Bloom] // of blockHash
+}
+
+// blockHash makes the false positives of a block independent of those of its file.
+func blockHash(hash uint64) uint64 { return bits.RotateLeft64(hash, 32) * 0xbf58476d1ce4e5b9 }
+
+func (r *Reader) loadIDFilters() (*idFilters, error) {
+	if filters := r.idFilters.Load(); filters != nil {
+		return filters, nil
+	}
+	b, err := r.region(r.filter)
+	if err != nil {
+		return nil, fmt.Errorf("read segment %s: %w", r.name, err)
+	}
+	filters := &idFilters{blocks: make([]blockFilter, len(r.ids))}
+	if filters.file, err = index.ParseBloom(b); err != nil {
+		return nil, fmt.Errorf("read segment %s: filter: %w", r.name, err)
+	}
+	r.idFilters.Store(filters)
+	return filters, nil
+}
+
+// newBlockFilter returns nil if a page cannot be read. That is an error only for lookups that need this page.
+func (r *Reader) newBlockFilter(dir *idDir) *index.Bloom {
+	filter := index.NewBloom(dir.rows, filterBitsPerID)
+	if r.eachHashIn(dir, func(hash uint64) { filter.Add(blockHash(hash)) }) != nil {
+		return nil
+	}
+	return filter
 }
 
 // findIn calls f with the places of an id among the n ids of page b, until f returns false. It

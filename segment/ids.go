@@ -3,6 +3,7 @@ package segment
 import (
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"spoor/index"
@@ -273,19 +274,30 @@ func (r *Reader) EachIDHash(f func(hash uint64)) error {
 		return err
 	}
 	for i := range r.ids {
-		dir := &r.ids[i]
-		for p := range dir.pages {
-			page, err := r.idsAt(dir, p)
-			if err != nil {
-				return err
+		if err := r.eachHashIn(&r.ids[i], f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachHashIn is EachIDHash for a block. It leaves the cache to pages that are read again.
+func (r *Reader) eachHashIn(dir *idDir, f func(hash uint64)) error {
+	for p := range dir.pages {
+		b, err := r.region(dir.pages[p].ref)
+		if err != nil {
+			return fmt.Errorf("read segment %s: %w", r.name, err)
+		}
+		page, err := r.decodeIDs(b, dir.ids(p), p < dir.uuidPages())
+		if err != nil {
+			return err
+		}
+		for j, lo := range page.lo {
+			id := batch.ID{Lo: lo}
+			if page.hi != nil {
+				id.Hi = page.hi[j]
 			}
-			for j, lo := range page.lo {
-				id := batch.ID{Lo: lo}
-				if page.hi != nil {
-					id.Hi = page.hi[j]
-				}
-				f(id.Hash(page.hi == nil))
-			}
+			f(id.Hash(page.hi == nil))
 		}
 	}
 	return nil

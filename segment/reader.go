@@ -42,8 +42,8 @@ type Reader struct {
 
 	footerLen uint32
 
-	bloom atomic.Pointer[index.Bloom]
-	held  atomic.Pointer[held] // set while the whole file is in memory
+	idFilters atomic.Pointer[idFilters]
+	held      atomic.Pointer[held] // set while the whole file is in memory
 
 	bytesRead atomic.Int64
 

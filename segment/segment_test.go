@@ -400,3 +400,28 @@ func TestVerifyFindsTextsNumbersNamesAndIDs(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, report.Found)
 }
+
+func TestLookupsOfUnknownIDsStopReadingPages(t *testing.T) {
+	r := rand.New(rand.NewPCG(7, 7))
+	m := randomModel(r, 70_000, 1, 1, 100)
+	file := m.write(t)
+	s, err := segment.Open(bytes.NewReader(file), int64(len(file)), "test", nil)
+	require.NoError(t, err)
+	has := func(id batch.ID) bool {
+		found, err := s.HasID(id, nil)
+		require.NoError(t, err)
+		return found
+	}
+	bytesPerLookup := func(lookups int64) int64 {
+		before := s.BytesRead()
+		for range lookups {
+			require.False(t, has(batch.ID{Hi: r.Uint64(), Lo: m.ids[r.IntN(len(m.ids))].Lo}))
+		}
+		return (s.BytesRead() - before) / lookups
+	}
+	require.Greater(t, bytesPerLookup(5000), int64(300))
+	require.Less(t, bytesPerLookup(20_000), int64(60))
+	for i := 0; i < len(m.ids); i += 17 {
+		require.True(t, has(m.ids[i]))
+	}
+}
