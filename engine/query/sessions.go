@@ -266,7 +266,11 @@ type sessionPart struct {
 func (x *exec) sessionsByPerson(b *timeBuckets, days []dayData, sel *selection, conditions *sessionConditions,
 	times scan.Times,
 ) ([]sessionPart, error) {
-	ranges, err := x.ranges(days, sel)
+	largest := 0 // a worker holds the rows of one day
+	for d := range days {
+		largest = max(largest, rowsOf(days[d:d+1], sel))
+	}
+	ranges, err := x.split(max(x.e.limits.Workers, x.timelinesFor(largest)), days, sel)
 	if err != nil {
 		return nil, err
 	}
@@ -484,11 +488,15 @@ func (x *exec) cutDay(w *scan.Worker, d *dayData, sel *selection, times scan.Tim
 			return err
 		}
 		rows += int64(len(line.K))
-		each(kernel.Cut(line.K, gap))
+		kernel.Cut(line.K, gap, each)
 	}
 	x.counters.rows.Add(rows)
 	return nil
 }
+
+// timelinesFor returns into how many ranges of persons the rows of a day are divided. Merging the files of a day takes another
+// copy of its rows.
+func (x *exec) timelinesFor(rows int) int { return 2*rows/max(x.e.limits.Rows, 1) + 1 }
 
 // dayRanges returns one range of persons per day, or several if the day is large or there are fewer days than
 // workers. of has the day of each range.
@@ -501,13 +509,7 @@ func (x *exec) dayRanges(days []dayData, sel *selection) (ranges []scan.Persons,
 		share = 1
 	}
 	for d := range days {
-		rows := 0
-		for f := range days[d].files {
-			for s := range days[d].files[f].sections {
-				rows += days[d].files[f].sections[s].Rows()
-			}
-		}
-		some, err := x.split(max(share, rows/max(x.e.limits.Rows, 1)+1), days[d:d+1], sel)
+		some, err := x.split(max(share, x.timelinesFor(rowsOf(days[d:d+1], sel))), days[d:d+1], sel)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -20,16 +20,21 @@ func (p *Pieces) add(first, last uint64, events uint32) {
 	p.Events = append(p.Events, events)
 }
 
-// Cut divides the events of a day, sorted by key.
-func Cut(keys []uint64, gap int64) *Pieces {
+// Cut divides the events of a day, sorted by key. each gets some pieces at a time, which are valid until it returns.
+func Cut(keys []uint64, gap int64, each func(*Pieces)) {
+	const atOnce = 1024
 	p := &Pieces{}
 	for from, i := 0, 1; i <= len(keys); i++ {
-		if i == len(keys) || keys[i]-keys[i-1] > uint64(gap) {
-			p.add(keys[from], keys[i-1], uint32(i-from))
-			from = i
+		if i < len(keys) && keys[i]-keys[i-1] <= uint64(gap) {
+			continue
+		}
+		p.add(keys[from], keys[i-1], uint32(i-from))
+		from = i
+		if i == len(keys) || len(p.First) == atOnce {
+			each(p)
+			*p = Pieces{p.First[:0], p.Last[:0], p.Events[:0]}
 		}
 	}
-	return p
 }
 
 // Emit is called once per session, with the times of its first and last event.
