@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"spoor/bench/process"
@@ -36,6 +37,9 @@ type Config struct {
 	// CrashEvents is the number of events to send before the server is killed, and to recover from
 	// the log afterwards.
 	CrashEvents int64
+	// Live leaves out the final compaction and keeps some events coming, so that the files stay as they are on a server that
+	// is never idle. It has no effect with Server.
+	Live bool
 	// Progress, if set, is called at each step.
 	Progress func(step string)
 	// Loaded, if set, is called when everything is loaded, compacted and measured. The server runs
@@ -134,7 +138,11 @@ func (m *measurement) local(ctx context.Context) (err error) {
 		return err
 	}
 	loaded, _ := process.UsageOf(p.PID())
-	if err := m.compact(ctx, p.Address); err != nil {
+	stopTrickle := func() {}
+	if m.c.Live {
+		stopTrickle = trickle(ctx, p.Address)
+		defer stopTrickle()
+	} else if err := m.compact(ctx, p.Address); err != nil {
 		return err
 	}
 	if known == nil {
@@ -158,6 +166,7 @@ func (m *measurement) local(ctx context.Context) (err error) {
 		}
 	}
 
+	stopTrickle()
 	m.c.Progress("restarting")
 	stopping := time.Now()
 	err = p.Stop()
@@ -247,9 +256,30 @@ func (m *measurement) load(ctx context.Context, address string, s batches) error
 func (m *measurement) compact(ctx context.Context, address string) error {
 	m.c.Progress("compacting")
 	begin := time.Now()
-	err := get(ctx, http.MethodPost, "http://"+address+"/api/admin/compact", m.c.Key)
+	err := post(ctx, "http://"+address+"/api/admin/compact", m.c.Key, "")
 	m.report.CompactSeconds = time.Since(begin).Seconds()
 	return err
+}
+
+// trickle sends an event each second until stop is called. Its time is before that of all workloads.
+func trickle(ctx context.Context, address string) (stop func()) {
+	const event = `{"userId":"trickle","eventName":"trickle","timestamp":"2020-01-01T00:00:00Z"}`
+	ctx, cancel := context.WithCancel(ctx)
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		for seconds := time.Tick(time.Second); ; {
+			select {
+			case <-seconds:
+				_ = post(ctx, "http://"+address+"/api/events", "", event) // if the server is gone, the measurement fails anyway
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		sending.Wait()
+	}
 }
 
 // disk measures the size of the data directory.
@@ -259,6 +289,9 @@ func (m *measurement) disk() error {
 			return err
 		}
 		info, err := d.Info()
+		if errors.Is(err, fs.ErrNotExist) { // merged meanwhile
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -271,12 +304,13 @@ func (m *measurement) disk() error {
 	})
 }
 
-// get sends a request without a body and expects status 200.
-func get(ctx context.Context, method, url, key string) error {
-	req, err := http.NewRequestWithContext(ctx, method, url, nil)
+// post sends a request and expects status 200.
+func post(ctx context.Context, url, key, content string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(content))
 	if err != nil {
 		return err
 	}
+	req.Header.Set("Content-Type", "application/json")
 	if key != "" {
 		req.Header.Set("Authorization", "Bearer "+key)
 	}
@@ -287,7 +321,7 @@ func get(ctx context.Context, method, url, key string) error {
 	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s %s: the server responded with status %d: %.200s", method, url, resp.StatusCode, body)
+		err = fmt.Errorf("POST %s: the server responded with status %d: %.200s", url, resp.StatusCode, body)
 	}
 	return err
 }

@@ -21,7 +21,8 @@ type Report struct {
 	Machine   Machine    `json:"machine"`
 	Events    int64      `json:"events"` // lines in the file, including duplicates
 	Seed      uint64     `json:"seed"`
-	Runs      int        `json:"runs"` // per question, after one to warm up
+	Runs      int        `json:"runs"`           // per question, after one to warm up
+	Live      bool       `json:"live,omitempty"` // Spoor was not compacted
 	Loads     []Load     `json:"loads"`
 	Questions []Question `json:"questions"`
 	// Ingest has the details of Spoor's load, and the times of its restarts.

@@ -52,6 +52,7 @@ type Config struct {
 	PeersDir string   // directory in which make bench-peers installed the other systems
 	Peers    []string // the systems of PeerNames to compare with; nil: all
 	Only     string   // only questions whose name contains this
+	Live     bool     // see ingest.Config
 	// Patience is the maximum time of a system's first result. If it takes longer, the question
 	// isn't repeated. 0 is unlimited.
 	Patience time.Duration
@@ -81,7 +82,7 @@ func Run(ctx context.Context, c Config) (report *Report, err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	r := &run{
 		c: c, dir: dir, workload: workload.Config{Events: c.Events, Seed: c.Seed, Paths: true},
-		report: &Report{Date: time.Now().UTC().Format(time.DateOnly), Version: c.Version, Machine: describe(), Events: c.Events, Seed: c.Seed, Runs: c.Runs},
+		report: &Report{Date: time.Now().UTC().Format(time.DateOnly), Version: c.Version, Machine: describe(), Events: c.Events, Seed: c.Seed, Runs: c.Runs, Live: c.Live},
 	}
 	if r.wants(clickhouseKind) || r.wants(duckdbKind) || r.wants(victoriaKind) {
 		c.Progress("making events")
@@ -92,8 +93,8 @@ func Run(ctx context.Context, c Config) (report *Report, err error) {
 	}
 	r.report.Ingest, err = ingest.Run(ctx, ingest.Config{
 		From: r.file, Batch: batchEvents, Connections: connections, Dir: dir, Binary: c.Binary, Args: c.Args,
-		CrashEvents: crashEvents,
-		Workload:    ingest.Workload{Config: r.workload}, Progress: c.Progress, Loaded: r.loaded,
+		CrashEvents: crashEvents, Live: c.Live,
+		Workload: ingest.Workload{Config: r.workload}, Progress: c.Progress, Loaded: r.loaded,
 	})
 	if err != nil {
 		return nil, err

@@ -388,6 +388,7 @@ type benchRunCmd struct {
 	Dir    string   `help:"Directory for temporary data; the system's default if omitted." type:"path" placeholder:"DIR"`
 	Memory byteSize `help:"Memory limit of the server." default:"1024MiB" placeholder:"SIZE"`
 
+	Live     bool          `help:"Measure Spoor as on a server that is never idle: without a final compaction, and while some events arrive."`
 	Patience time.Duration `help:"Skip further runs of a query if the first one takes longer than this." default:"60s"`
 
 	Page string `help:"Write the report as a page with a chart to this file." type:"path" default:"spoor-benchmark.html" placeholder:"FILE"`
@@ -418,7 +419,7 @@ func (c *benchRunCmd) Run(ctx context.Context, env *environment) error {
 	r, err := peers.Run(ctx, peers.Config{
 		Events: c.Events, Seed: c.Seed, Runs: c.Runs, Dir: c.Dir, Binary: binary, Version: build().Version,
 		Args: []string{"--memory", c.Memory.String()}, PeersDir: c.Peers,
-		Peers: wanted, Only: c.Only, Patience: c.Patience,
+		Peers: wanted, Only: c.Only, Live: c.Live, Patience: c.Patience,
 		Progress: func(step string) { _, _ = fmt.Fprintln(env.Stderr, step+" ...") },
 	})
 	if err != nil {
