@@ -21,6 +21,7 @@ type Groups struct {
 	recent []recentNumber
 	tables map[textsOf][]uint32 // groups by code of a dictionary; 0 for codes that were not seen
 	table  []uint32             // the same for other texts
+	byCode codeTables           // for fields that have only texts
 
 	byLabel  map[Label]uint32
 	computed *computed // of a field with a function
@@ -352,7 +353,8 @@ type Tuples struct {
 	tuples [][]uint32
 	buf    []byte
 	cols   [][]uint32
-	table  []uint32 // combination by group, if there is one field
+	table  []uint32   // combination by group, if there is one field
+	byCode codeTables // the same by code
 	rows   []uint32
 }
 
@@ -362,7 +364,7 @@ func NewTuples(n int) *Tuples {
 	if n == 2 {
 		t.pairs = map[uint64]uint32{}
 		t.recent = make([]recentPair, 1<<recentBits)
-	} else {
+	} else if n != 1 {
 		t.index = map[string]uint32{}
 	}
 	for range n {
@@ -399,6 +401,9 @@ func (t *Tuples) keyOf(i int) []byte {
 func (t *Tuples) of(i int) uint32 {
 	if t.pairs != nil {
 		return t.ofPair(t.cols[0][i], t.cols[1][i])
+	}
+	if len(t.fields) == 1 {
+		return t.one(t.cols[0][i])
 	}
 	key := t.keyOf(i)
 	n, ok := t.index[string(key)]
@@ -449,14 +454,12 @@ func (t *Tuples) Section(w *Worker, s *segment.Section, fields []Field, dst []ui
 	if err := w.stopped(); err != nil {
 		return err
 	}
-	for f := range fields {
-		t.cols[f] = grow(t.cols[f], to-from)
-		if err := t.fields[f].Read(w, s, fields[f], t.cols[f], from, to); err != nil {
-			return err
-		}
+	if len(fields) == 0 {
+		t.combine(dst)
+		return nil
 	}
-	t.combine(dst)
-	return nil
+	_, err := t.Selected(w, s, fields, dst[:to-from], nil, from, to)
+	return err
 }
 
 // combine writes the combination of each row of cols to dst.
@@ -479,29 +482,34 @@ func (t *Tuples) combine(dst []uint32) {
 	}
 }
 
-// single handles one field: a table maps its groups to combinations.
+// single is combine for one field.
 func (t *Tuples) single(dst []uint32) {
-	groups := t.cols[0]
-	for len(t.table) < t.fields[0].Len() {
+	for i, group := range t.cols[0][:len(dst)] {
+		if int(group) < len(t.table) && t.table[group] != noTuple {
+			dst[i] = t.table[group]
+		} else {
+			dst[i] = t.one(group)
+		}
+	}
+}
+
+// one returns the combination of a group of the only field.
+func (t *Tuples) one(group uint32) uint32 {
+	for len(t.table) <= int(group) {
 		t.table = append(t.table, noTuple)
 	}
-	table := t.table
-	for i := range dst {
-		n := table[groups[i]]
-		if n == noTuple {
-			n = t.of(i)
-			table[groups[i]] = n
-		}
-		dst[i] = n
+	if t.table[group] == noTuple {
+		t.table[group] = uint32(len(t.tuples))
+		t.tuples = append(t.tuples, []uint32{group})
 	}
+	return t.table[group]
 }
 
 const noTuple = ^uint32(0)
 
-// rowSpan is a range of rows [lo, hi) of a part. The value of row r is at index at+r.
-type rowSpan struct {
-	lo, hi uint32
-	at     int
+// reader returns a function that reads the combinations of a section.
+func (t *Tuples) reader(w *Worker, s *segment.Section, fields []Field) readRange[uint32] {
+	return func(dst []uint32, from, to int) error { return t.Section(w, s, fields, dst, from, to) }
 }
 
 // Rows writes the combinations of the rows of keys to dst.
@@ -509,7 +517,7 @@ func (t *Tuples) Rows(w *Worker, parts []Part, keys *Keys, fields []Field, dst [
 	if len(keys.K) == 0 {
 		return nil
 	}
-	if len(parts) == 1 && !parts[0].Remap { // rows ascend
+	if len(parts) == 1 && !parts[0].Moves(w.Persons) { // rows ascend
 		lo, hi := int(keys.Row[0]), int(keys.Row[len(keys.Row)-1])+1
 		if hi-lo == len(keys.K) {
 			return t.Section(w, parts[0].S, fields, dst, lo, hi)
@@ -523,36 +531,7 @@ func (t *Tuples) Rows(w *Worker, parts []Part, keys *Keys, fields []Field, dst [
 		}
 		return nil
 	}
-	spans := make([]rowSpan, len(parts))
-	for i, part := range keys.Part {
-		s, row := &spans[part], keys.Row[i]
-		if s.hi == 0 {
-			s.lo = row
-		}
-		s.lo, s.hi = min(s.lo, row), max(s.hi, row+1)
-	}
-	total := 0
-	for _, s := range spans {
-		total += int(s.hi - s.lo)
-	}
-	t.rows = grow(t.rows, total)
-	at := 0
-	for p := range spans {
-		s := &spans[p]
-		n := int(s.hi - s.lo)
-		if n == 0 {
-			continue
-		}
-		s.at = at - int(s.lo)
-		if err := t.Section(w, parts[p].S, fields, t.rows[at:at+n], int(s.lo), int(s.hi)); err != nil {
-			return err
-		}
-		at += n
-	}
-	for i := range keys.K {
-		dst[i] = t.rows[spans[keys.Part[i]].at+int(keys.Row[i])]
-	}
-	return nil
+	return readKeyed(parts, keys, dst, &w.keyedGroups, func(s *segment.Section) readRange[uint32] { return t.reader(w, s, fields) })
 }
 
 // Empty adds the combination of no fields.
@@ -565,7 +544,7 @@ func (t *Tuples) Empty() {
 // Timeline returns the combinations of the events of a timeline, which must have rows.
 func (t *Tuples) Timeline(w *Worker, files []DayFile, line *Timeline, fields []Field, dst []uint32) ([]uint32, error) {
 	type groupsOf struct { // the rows of a section that belong to the persons of the worker
-		first  int
+		rows   spans
 		groups []uint32
 	}
 	bySection := make([][]groupsOf, len(files))
@@ -576,20 +555,15 @@ func (t *Tuples) Timeline(w *Worker, files []DayFile, line *Timeline, fields []F
 		f, s := line.File[i], line.Section[i]
 		of := &bySection[f][s]
 		if of.groups == nil {
-			section := &files[f].Sections[s]
-			from, to := 0, section.Rows()
-			if !files[f].Remap {
-				var err error
-				if from, to, err = w.rowsOf(section); err != nil {
-					return nil, err
-				}
+			var err error
+			if of.rows, err = w.spansOf(files[f].part(int(s))); err != nil {
+				return nil, err
 			}
-			*of = groupsOf{from, make([]uint32, to-from)}
-			if err := t.Section(w, section, fields, of.groups, from, to); err != nil {
+			if of.groups, err = readSpans(of.rows, nil, t.reader(w, &files[f].Sections[s], fields)); err != nil {
 				return nil, err
 			}
 		}
-		dst = append(dst, of.groups[int(line.Row[i])-of.first])
+		dst = append(dst, of.groups[of.rows.index(line.Row[i])])
 	}
 	return dst, nil
 }
@@ -646,11 +620,4 @@ func (t *Tuples) NonEmpty(i uint32) bool {
 		}
 	}
 	return true
-}
-
-// Find returns the combination of a value of the only field.
-func (t *Tuples) Find(value any) (i uint32, ok bool) {
-	t.cols[0] = append(t.cols[0][:0], t.fields[0].Of(value))
-	i, ok = t.index[string(t.keyOf(0))]
-	return i, ok
 }
