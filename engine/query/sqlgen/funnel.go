@@ -36,57 +36,17 @@ func (w *writer) funnel() string {
 	f.setOptional()
 	f.addSets()
 	marked := f.marked()
-	moments := f.moments(marked)
-	var chains, at, began string
-	if f.Order == parser.OrderAny {
-		chains, at, began = f.inAnyOrder(moments), f.perStep("at"), "t"
-	} else {
-		chains, at, began = f.inOrder(moments), "t", f.perStep("began")
-	}
-	numbers := make([][]int64, len(f.Steps))
-	for i := range numbers {
-		numbers[i] = []int64{int64(i + 1)}
-	}
 	period := []string(nil)
 	if f.every {
 		period = []string{"period"}
 	}
-	candidates := w.step("candidates", "", table{
-		columns: append(slices.Concat(f.lane, period), "step", at+" AS reached_at", began+" AS began_at"),
-		from:    chains + "\nCROSS JOIN " + w.d.rows("steps", []string{"step"}, numbers),
-	})
-	unit := slices.Concat(f.unit, period)
-	if f.Totals {
-		candidates, unit = f.attempts(chains, candidates)
-	}
-	order := "reached_at, began_at DESC"
-	if len(f.Holding) > 0 && len(w.q.By) > 0 { // of chains that begin at the same time, the one whose first event came first
-		candidates = w.step("by_arrival", "", table{
-			columns: []string{"c.*", "m.arrival AS arrival"},
-			from: candidates + " AS c\nLEFT JOIN " + f.step("arrivals", "", table{
-				columns: append(slices.Clone(f.lane), "t", "min(CAST(received AS "+w.text+") || "+w.d.name("eventId")+") AS arrival"),
-				from:    marked, where: []string{either("is_1", fmt.Sprint(f.Order == parser.OrderAny))}, groupBy: append(slices.Clone(f.lane), "t"),
-			}) + " AS m ON " + matching("c", "m", f.lane) + " AND c.began_at = m.t",
-		})
-		order += ", arrival"
-	}
-	const reachedComment = "when each step was reached first, and when that chain began"
-	isReached := []string{"reached_at IS NOT NULL", "began_at IS NOT NULL"}
-	reached, steps := "", append(slices.Clone(unit), "step")
-	if (len(f.Holding) == 0 || f.Totals) && w.d != server {
-		reached = w.step("reached", reachedComment, table{
-			columns: append(slices.Clone(steps), "min(reached_at) AS reached_at", fmt.Sprintf(w.firstBy, "began_at", "reached_at, -began_at")+" AS began_at"),
-			from:    candidates, where: isReached, groupBy: steps,
-		})
-	} else { // which of the chains it is matters for the group, or there is no firstBy
-		reached = w.first("reached", reachedComment, table{columns: []string{"*"}, from: candidates, where: isReached}, steps, order)
-	}
-	open := ""
-	if f.Totals {
-		open = f.openAttempts(reached)
+	var chains, reached, open string
+	if f.canJoin() {
+		reached, open = f.byJoins(marked)
 	} else {
-		open = f.open(chains)
+		chains, reached, open = f.byMoments(marked, period)
 	}
+	unit := slices.Concat(f.unit, period)
 	all := reached
 	if len(f.optional) > 0 {
 		all = f.withOptional(reached, chains, unit)
@@ -110,6 +70,59 @@ func (w *writer) funnel() string {
 		columns: slices.Concat(period, w.keyColumns(), columns), from: all + "\nCROSS JOIN " + open + " AS o",
 		groupBy: w.sets(groups...), orderBy: w.ordered(groups...),
 	}.String()
+}
+
+const reachedComment = "when each step was reached first, and when that chain began"
+
+// byMoments adds the steps with the chains, with when each step was reached, and with the number of those who are still open.
+func (f *funnel) byMoments(marked string, period []string) (chains, reached, open string) {
+	w := f.writer
+	moments := f.moments(marked)
+	var at, began string
+	if f.Order == parser.OrderAny {
+		chains, at, began = f.inAnyOrder(moments), f.perStep("at"), "t"
+	} else {
+		chains, at, began = f.inOrder(moments), "t", f.perStep("began")
+	}
+	numbers := make([][]int64, len(f.Steps))
+	for i := range numbers {
+		numbers[i] = []int64{int64(i + 1)}
+	}
+	candidates := w.step("candidates", "", table{
+		columns: append(slices.Concat(f.lane, period), "step", at+" AS reached_at", began+" AS began_at"),
+		from:    chains + "\nCROSS JOIN " + w.d.rows("steps", []string{"step"}, numbers),
+	})
+	unit := slices.Concat(f.unit, period)
+	if f.Totals {
+		candidates, unit = f.attempts(chains, candidates)
+	}
+	order := "reached_at, began_at DESC"
+	if len(f.Holding) > 0 && len(w.q.By) > 0 { // of chains that begin at the same time, the one whose first event came first
+		candidates = w.step("by_arrival", "", table{
+			columns: []string{"c.*", "m.arrival AS arrival"},
+			from: candidates + " AS c\nLEFT JOIN " + f.step("arrivals", "", table{
+				columns: append(slices.Clone(f.lane), "t", "min(CAST(received AS "+w.text+") || "+w.d.name("eventId")+") AS arrival"),
+				from:    marked, where: []string{either("is_1", fmt.Sprint(f.Order == parser.OrderAny))}, groupBy: append(slices.Clone(f.lane), "t"),
+			}) + " AS m ON " + matching("c", "m", f.lane) + " AND c.began_at = m.t",
+		})
+		order += ", arrival"
+	}
+	isReached := []string{"reached_at IS NOT NULL", "began_at IS NOT NULL"}
+	steps := append(slices.Clone(unit), "step")
+	if (len(f.Holding) == 0 || f.Totals) && w.d != server {
+		reached = w.step("reached", reachedComment, table{
+			columns: append(slices.Clone(steps), "min(reached_at) AS reached_at", fmt.Sprintf(w.firstBy, "began_at", "reached_at, -began_at")+" AS began_at"),
+			from:    candidates, where: isReached, groupBy: steps,
+		})
+	} else { // which of the chains it is matters for the group, or there is no firstBy
+		reached = w.first("reached", reachedComment, table{columns: []string{"*"}, from: candidates, where: isReached}, steps, order)
+	}
+	if f.Totals {
+		open = f.openAttempts(reached)
+	} else {
+		open = f.open(chains)
+	}
+	return chains, reached, open
 }
 
 // check refuses what has no exact translation.

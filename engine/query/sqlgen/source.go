@@ -29,6 +29,8 @@ type Source struct {
 	Columns map[string]bool
 	// IsWide is set if a file can lack the columns of rare fields, so that these must be read from the JSON of the events.
 	IsWide bool
+	// SortsJoins is set if the engine is DuckDB and runs SortJoins first. Most funnels take half the time then.
+	SortsJoins bool
 	// Cohort returns the text of a saved users query, or "". It can be nil.
 	Cohort func(name string) string
 	// Through is the time up to which there are events, in microseconds: Spoor's data_through.

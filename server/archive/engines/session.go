@@ -122,6 +122,9 @@ func (s *Session) Close() error {
 
 // rows runs a statement.
 func (s *Session) rows(ctx context.Context, sql string) ([][]any, error) {
+	if s.src.SortsJoins {
+		sql = sqlgen.SortJoins + ";\n" + sql
+	}
 	switch {
 	case s.maxBytes == 0:
 	case s.dialect == sqlgen.DuckDB:
@@ -235,6 +238,7 @@ func Tables(src sqlgen.Source) sqlgen.Source {
 // Use chooses the archive that is asked.
 func (s *Session) Use(src sqlgen.Source) error {
 	s.src = src
+	s.src.SortsJoins = s.dialect == sqlgen.DuckDB
 	if s.dialect != sqlgen.Spark {
 		return nil
 	}
