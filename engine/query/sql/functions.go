@@ -16,9 +16,18 @@ var numberText = regexp.MustCompile(`^-?(0|[1-9][0-9]*)([.][0-9]+)?([eE][+-]?[0-
 func addQueryFunctions(db *sqlite3.Conn) error {
 	const flags = sqlite3.DETERMINISTIC | sqlite3.INNOCUOUS
 	var times timeWriter
+	var ( // SQLite converts the time of a row again for each use
+		last   string
+		micros int64
+		isTime bool
+	)
 	return errors.Join(
 		db.CreateFunction("epoch_us", 1, flags, func(ctx sqlite3.Context, args ...sqlite3.Value) {
-			if micros, ok := parseTime(args[0].Text()); ok {
+			if text := args[0].RawText(); string(text) != last {
+				last = string(text)
+				micros, isTime = parseTime(last)
+			}
+			if isTime {
 				ctx.ResultInt64(micros)
 			}
 		}),

@@ -44,6 +44,13 @@ func (w *writer) grouped(from string, limit int, sizes ...string) string {
 		return from
 	}
 	names := w.byNames()
+	if w.d == server { // lists all groups: ranking them would take SQLite longer than the rest
+		columns := []string{"*"}
+		for i, key := range w.keyNames() {
+			columns = append(columns, as(names[i], key))
+		}
+		return w.step("grouped", "", table{columns: columns, from: from})
+	}
 	order := make([]string, 0, len(sizes)+3*len(names))
 	for _, size := range sizes {
 		order = append(order, size+" DESC")
@@ -70,7 +77,9 @@ func (w *writer) keyNames() (names []string) {
 	if len(w.q.By) == 0 {
 		return nil
 	}
-	names = []string{"place"}
+	if w.d != server {
+		names = []string{"place"}
+	}
 	for i := range w.q.By {
 		names = append(names, fmt.Sprintf("key_%d", i+1))
 	}
@@ -82,7 +91,9 @@ func (w *writer) keyColumns() (columns []string) {
 	if len(w.q.By) == 0 {
 		return nil
 	}
-	columns = []string{"place"}
+	if w.d != server {
+		columns = []string{"place"}
+	}
 	for i := range w.q.By {
 		columns = append(columns, fmt.Sprintf("key_%d AS %s", i+1, w.d.name(w.label(w.q.By[i].Field.String()))))
 	}

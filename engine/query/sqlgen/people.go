@@ -140,8 +140,8 @@ func (w *writer) lifecycle() string {
 
 // ordered sorts by columns, after the place of the group if there is one.
 func (w *writer) ordered(columns ...string) []string {
-	if len(w.q.By) == 0 {
-		return columns
+	if len(w.q.By) == 0 || w.d == server {
+		return append(w.keyNames(), columns...)
 	}
 	return append([]string{"coalesce(place, 0)"}, columns...)
 }

@@ -37,7 +37,7 @@ var serverKinds = []parser.Kind{
 	parser.KindLifecycle, parser.KindStickiness,
 }
 
-// ForServer translates a query to the SQL that the server runs. With groups or periods, there are no rows with their total.
+// ForServer translates a query to the SQL that the server runs. It has all groups, whatever the limit, and no rows with totals.
 func ForServer(q *parser.Query, now time.Time) (*Translation, error) {
 	switch {
 	case !slices.Contains(serverKinds, q.Kind):

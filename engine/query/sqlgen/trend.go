@@ -359,9 +359,7 @@ func (t *trend) series(from string, keys []string) string {
 		order = append(order, "period")
 		columns = append(columns, t.calendar(0, t.ranges[0].periods).start("period")+" AS period_start")
 	}
-	if len(keys) > 0 {
-		order = append([]string{"place"}, order...)
-	}
+	order = t.ordered(order...)
 	columns = append(columns, keys...)
 	next := 0
 	for i := range t.q.Trend.Series {
@@ -395,6 +393,9 @@ func (t *trend) formula(s *parser.Series, f *parser.Formula, first int) string {
 
 // withTotals puts the numbers of everybody beside those of each group, also where a group has none in a period.
 func (t *trend) withTotals(own, totals string) string {
+	if t.d == server {
+		panic(refuse("`total`"))
+	}
 	var periods []string
 	if len(t.ranges) > 1 {
 		periods = append(periods, "side")

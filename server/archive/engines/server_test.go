@@ -80,7 +80,7 @@ func TestSQLForTheServerMatchesTheOracle(t *testing.T) {
 }
 
 // In SQLite, booleans are numbers, and objects are texts.
-var hasOtherTypes = regexp.MustCompile(`true|false|(by|,) user (not )?in|properties\.item[ ),]`)
+var hasOtherTypes = regexp.MustCompile(`true|false|properties\.item[ ),]`)
 
 // Unknown fields are errors in SQL, and statements have limits.
 var isExpected = regexp.MustCompile(`nested too deep|too much memory|unknown column "(properties|context|user)\.`)
@@ -88,8 +88,7 @@ var isExpected = regexp.MustCompile(`nested too deep|too much memory|unknown col
 // hasRowsOfOtherEngines is false where those have rows with totals, other columns, or times as numbers.
 func hasRowsOfOtherEngines(q *parser.Query) bool {
 	isList := q.Kind == parser.KindEvents || q.Kind == parser.KindUsers
-	hasTotals := q.Kind != parser.KindTrend && len(q.By) > 0 || q.Kind == parser.KindSessions && !q.Every.IsZero()
-	isTime := func(by parser.ByField) bool { return by.String() == "timestamp" || by.String() == "receivedAt" }
-	hasTimes := slices.ContainsFunc(q.By, isTime) || q.Kind == parser.KindTop && isTime(parser.ByField{Field: q.Top.Field})
+	hasTotals := len(q.By) > 0 || q.Kind == parser.KindSessions && !q.Every.IsZero()
+	hasTimes := q.Kind == parser.KindTop && slices.Contains([]string{"timestamp", "receivedAt"}, q.Top.Field.String())
 	return !isList && !hasTotals && !hasTimes
 }
