@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -353,10 +354,17 @@ type breaking struct {
 
 var errBroken = errors.New("the connection was cut")
 
-func (b *breaking) fails() bool { b.left--; return b.left < 0 }
+// fails counts only some calls about derived tables, because each of them takes the same steps.
+func (b *breaking) fails(key string) bool {
+	isDerived := slices.ContainsFunc(archive.Tables()[1:], func(table string) bool { return strings.Contains(key, table) })
+	if !isDerived || b.r.IntN(12) == 0 {
+		b.left--
+	}
+	return b.left < 0
+}
 
 func (b *breaking) Put(ctx context.Context, key string, content io.ReaderAt, size int64) error {
-	if b.fails() {
+	if b.fails(key) {
 		if b.r.IntN(2) == 0 {
 			_ = b.Store.Put(ctx, key, content, size)
 		}
@@ -366,7 +374,7 @@ func (b *breaking) Put(ctx context.Context, key string, content io.ReaderAt, siz
 }
 
 func (b *breaking) Replace(ctx context.Context, key string, content []byte, version string) (string, error) {
-	if b.fails() {
+	if b.fails(key) {
 		if b.r.IntN(2) == 0 {
 			_, _ = b.Store.Replace(ctx, key, content, version)
 		}
@@ -376,28 +384,28 @@ func (b *breaking) Replace(ctx context.Context, key string, content []byte, vers
 }
 
 func (b *breaking) Read(ctx context.Context, key string) ([]byte, string, error) {
-	if b.fails() {
+	if b.fails(key) {
 		return nil, "", errBroken
 	}
 	return b.Store.Read(ctx, key)
 }
 
 func (b *breaking) Open(ctx context.Context, key string) (io.ReadCloser, error) {
-	if b.fails() {
+	if b.fails(key) {
 		return nil, errBroken
 	}
 	return b.Store.Open(ctx, key)
 }
 
 func (b *breaking) List(ctx context.Context, prefix string, f func(objstore.Object) error) error {
-	if b.fails() {
+	if b.fails(prefix) {
 		return errBroken
 	}
 	return b.Store.List(ctx, prefix, f)
 }
 
 func (b *breaking) Remove(ctx context.Context, key string) error {
-	if b.fails() {
+	if b.fails(key) {
 		return errBroken
 	}
 	return b.Store.Remove(ctx, key)
@@ -438,6 +446,7 @@ func TestARoundThatIsCutOffAtAnyCallIsGoneOnWithAndNothingIsLostOrTwice(t *testi
 		w.round()
 		w.round()
 		w.check(day0.AddDate(0, 0, 2))
+		require.Len(t, w.keys("people/part-"), 1, "the file with the deleted user is gone")
 		if !broke {
 			require.Greater(t, n, 15)
 			return
