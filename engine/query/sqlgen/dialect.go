@@ -129,7 +129,7 @@ var dialects = map[Dialect]words{
 		sumMembers: "reduce(filter(%s, m -> %s), CAST(NULL AS DOUBLE), (total, m) -> coalesce(total, 0e0) + %s, total -> total)",
 		written:    "json_format(CAST(%s AS JSON))",
 		micros:     "CAST(round(to_unixtime(%s) * 1000000) AS BIGINT)", timestamp: "from_unixtime_nanos((%s) * 1000)", divided: "(%s) / %d",
-		toNumber: "TRY_CAST(%s AS DOUBLE)", contains: "strpos(%s, %s) > 0", startsWith: "starts_with(%s, %s)", endsWith: "ends_with(%s, %s)",
+		toNumber: "TRY_CAST(%s AS DOUBLE)", contains: "strpos(%s, %s) > 0", startsWith: "starts_with(%s, %s)", endsWith: "starts_with(reverse(%s), reverse(%s))",
 		matches: "regexp_like(%s, %s)", lower: "lower(%s)",
 		// Trino has only approximate percentiles, so this interpolates between the sorted values.
 		quantile: "element_at(transform(ARRAY[array_sort(array_agg(CAST(%[1]s AS DOUBLE)) FILTER (WHERE (%[1]s) IS NOT NULL))], a -> " +
