@@ -88,7 +88,7 @@ func (db *DB) Recent(after, upTo int64, limit int, takes func(name []byte) bool)
 		return nil
 	}
 	page := &RecentPage{}
-	people := db.Identity()
+	people := db.People()
 	names := map[uint32][]byte{}
 	for i, a := range list {
 		// The events of a batch share memory. What outgrows it stays valid for those before.

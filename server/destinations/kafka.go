@@ -104,10 +104,16 @@ func (w *worker) write(ctx context.Context, events []*event.Row, next query.Posi
 func (d *Destinations) records(events []*event.Row, values []byte) ([]kafka.Record, []byte) {
 	records := make([]kafka.Record, len(events))
 	var encoder event.Encoder
+	keys := map[string][]byte{} // by person; most have several events on a page
 	for i, e := range events {
+		key := keys[string(e.Person)]
+		if key == nil || len(e.Person) == 0 {
+			key = d.PersonKey(e.UserID, e.AnonymousID)
+			keys[string(e.Person)] = key
+		}
 		from := len(values)
 		values = encoder.AppendJSON(values, e)
-		records[i] = kafka.Record{Key: d.PersonKey(e.UserID, e.AnonymousID), Value: values[from:len(values):len(values)], Name: e.Name}
+		records[i] = kafka.Record{Key: key, Value: values[from:len(values):len(values)], Name: e.Name}
 	}
 	return records, values
 }

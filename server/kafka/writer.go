@@ -40,7 +40,7 @@ func NewWriter(ctx context.Context, to *Address, password, id string, dial Dial)
 	w := &Writer{to: to, password: password, dial: dial}
 	options := append(to.options(password, dial),
 		kgo.DefaultProduceTopic(to.Topic), kgo.TransactionalID(id), kgo.TransactionTimeout(time.Minute),
-		kgo.ProducerBatchCompression(kgo.Lz4Compression(), kgo.NoCompression()), kgo.RecordDeliveryTimeout(writeTimeout),
+		kgo.ProducerBatchCompression(kgo.SnappyCompression(), kgo.NoCompression()), kgo.RecordDeliveryTimeout(writeTimeout),
 		kgo.ProducerLinger(0), kgo.AllowAutoTopicCreation(), kgo.MaxBufferedRecords(maxPageRecords),
 	)
 	var err error
@@ -79,6 +79,7 @@ func (w *Writer) Write(ctx context.Context, page []Record, position string) erro
 	all := make([]kgo.Record, len(page))
 	headers := make([]kgo.RecordHeader, 0, 2*len(page))
 	at := []byte(position)
+	now := time.Now() // otherwise, the client reads the clock for each record
 	for i := range page {
 		value := page[i].Value
 		if w.encoder != nil {
@@ -88,7 +89,7 @@ func (w *Writer) Write(ctx context.Context, page []Record, position string) erro
 			}
 		}
 		headers = append(headers, kgo.RecordHeader{Key: "eventName", Value: page[i].Name}, kgo.RecordHeader{Key: positionHeader, Value: at})
-		all[i] = kgo.Record{Key: page[i].Key, Value: value, Headers: headers[2*i : 2*i+2]}
+		all[i] = kgo.Record{Key: page[i].Key, Value: value, Headers: headers[2*i : 2*i+2], Timestamp: now}
 		records[i] = &all[i]
 	}
 	err := w.client.ProduceSync(ctx, records...).FirstErr()
