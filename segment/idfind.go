@@ -32,6 +32,7 @@ func (r *Reader) HasID(id batch.ID, text []byte) (bool, error) {
 	if !filters.file.Has(hash) {
 		return false, nil
 	}
+	mayBuild := true // one filter per lookup: the blocks of a file are all due at once, and writes wait
 	for i := range r.ids {
 		dir, block := &r.ids[i], &filters.blocks[i]
 		if filter := block.filter.Load(); filter != nil && !filter.Has(blockHash(hash)) {
@@ -44,7 +45,9 @@ func (r *Reader) HasID(id batch.ID, text []byte) (bool, error) {
 		if !more {
 			return true, nil
 		}
-		if block.misses.Add(1) == int64(len(dir.pages)) {
+		if block.misses.Add(1) >= int64(len(dir.pages)) && mayBuild && block.filter.Load() == nil {
+			mayBuild = false
+			block.misses.Store(0)
 			block.filter.Store(r.newBlockFilter(dir))
 		}
 	}

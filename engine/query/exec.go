@@ -43,6 +43,8 @@ type exec struct {
 
 	firstRows map[string]*scan.Filter // of selections with `first time`, by their text
 
+	dropGoneFiles sync.Once // from Engine.merged
+
 	masks struct {
 		sync.Mutex
 		of map[*segment.Section]erasure.Mask

@@ -28,7 +28,7 @@ type keptMerged struct {
 	few *scan.Merged
 }
 
-// A day of a file has many merged persons if they are more than minManyMerged, and more than one of manyMergedShare.
+// A day of a file has many merged persons if they are more than minManyMerged, and more than 1/manyMergedShare of its persons.
 const (
 	minManyMerged   = 256
 	manyMergedShare = 4
@@ -75,15 +75,15 @@ func (x *exec) findMerged(f *dayFile) (few *scan.Merged, many bool, err error) {
 	for i, person := range stored {
 		current[i] = id.Person(person)
 	}
-	bytes := 0
+	cache := x.e.merged
+	bytes := int64(0)
 	if len(stored) > 0 {
 		if few = kept.few; few == nil || !few.Equal(stored, current) {
-			few = scan.NewMerged(stored, current, len(f.sections))
+			few = scan.NewMerged(stored, current, len(f.sections), func(bytes int64) { cache.Grow(key, bytes) })
 		}
-		for i := range f.sections {
-			bytes += (2 + f.sections[i].Rows()*len(stored)/persons.Count()) * scan.BytesPerMovedRow
-		}
+		bytes = few.Bytes()
 	}
-	x.e.merged.Put(key, keptMerged{weak.Make(all), few}, int64(bytes))
+	x.dropGoneFiles.Do(func() { cache.DeleteFunc(func(k fileDay) bool { return k.file.Value() == nil }) })
+	cache.Put(key, keptMerged{weak.Make(all), few}, bytes)
 	return few, false, nil
 }

@@ -25,15 +25,12 @@ func TestMergedPeopleCountAsAfterCompaction(t *testing.T) {
 		if p >= people {
 			id = fmt.Sprintf(`"anonymousId":"v%d"`, p-people)
 		}
-		// Events of one person often have the same time, those of two never.
-		lines = append(lines, fmt.Appendf(nil, `{"eventId":"e%d",%s,"eventName":"%c","timestamp":"2026-05-02T%02d:00:00.%06dZ","properties":{"n":%d,"item":"i%d"}}`,
-			i, id, "aaabbcd"[r.IntN(7)], r.IntN(8), p, r.IntN(10), r.IntN(3)))
+		// Many events have the same time, also those of people who are merged later.
+		lines = append(lines, fmt.Appendf(nil, `{"eventId":"e%d",%s,"eventName":"%c","timestamp":"2026-05-02T%02d:00:00Z","properties":{"n":%d,"item":"i%d"}}`,
+			i, id, "aaabbcd"[r.IntN(7)], r.IntN(8), r.IntN(10), r.IntN(3)))
 	}
-	for _, file := range [][][]byte{lines[:37_000], lines[37_000:]} {
-		load(t, db, file, 5000)
-		_, err := db.Checkpoint(t.Context())
-		require.NoError(t, err)
-	}
+	load(t, db, lines, 5000)
+	require.NoError(t, db.Compact(t.Context()))
 	visitor := 0
 	logIn := func(visitors int) {
 		lines = nil

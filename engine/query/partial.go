@@ -144,12 +144,12 @@ func (x *exec) addPartials(out *cells, groups *scan.Tuples, m measurement, range
 		if err := r.read(&s); err != nil {
 			return err
 		}
-		r.groups.ReleaseTexts()
+		texts := r.groups.Freeze()
 		if r.valueGroups != nil {
-			r.valueGroups.ReleaseTexts()
+			texts += r.valueGroups.Freeze()
 		}
 		p.found = &partialCells{r.groups, r.cells}
-		if bytes := p.found.bytes(); bytes <= maxPartialBytes {
+		if bytes := texts + p.found.bytes(); bytes <= maxPartialBytes {
 			x.e.partials.Put(p.key, p.found, bytes+int64(len(p.key.measure)+len(p.key.periods)))
 		}
 		return nil
@@ -170,7 +170,7 @@ func (x *exec) addPartials(out *cells, groups *scan.Tuples, m measurement, range
 
 // bytes estimates the memory of the values.
 func (p *partialCells) bytes() int64 {
-	n := int64(256 + 128*p.groups.Len() + 64*len(p.cells.events))
+	n := int64(2048 + 128*p.groups.Len() + 64*len(p.cells.events))
 	switch p.cells.measure.Agg {
 	case parser.AggMedian, parser.AggPercentile, parser.AggStddev, parser.AggMode, parser.AggDistinct:
 		for _, count := range p.cells.count {

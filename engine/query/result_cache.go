@@ -8,8 +8,7 @@ import (
 // cacheEntryBytes estimates the memory of an entry besides its key and value.
 const cacheEntryBytes = 256
 
-// resultCache is an LRU cache with a limit in bytes. A key names everything that a result depends on, so entries
-// never become stale. It is safe for concurrent use.
+// resultCache is an LRU cache with a limit in bytes. Entries do not expire. It is safe for concurrent use.
 type resultCache[K comparable, V any] struct {
 	mu       sync.Mutex
 	maxBytes int64
@@ -54,6 +53,34 @@ func (c *resultCache[K, V]) Put(key K, value V, bytes int64) {
 	}
 	c.byKey[key] = c.recent.PushFront(&cacheEntry[K, V]{key, value, bytes})
 	c.bytes += bytes
+	c.evict()
+}
+
+// Grow notes that the value of a key takes at least so many bytes now.
+func (c *resultCache[K, V]) Grow(key K, bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if element := c.byKey[key]; element != nil {
+		e := element.Value.(*cacheEntry[K, V])
+		more := max(bytes+cacheEntryBytes-e.bytes, 0)
+		e.bytes += more
+		c.bytes += more
+		c.evict()
+	}
+}
+
+// DeleteFunc deletes the entries for whose key del returns true.
+func (c *resultCache[K, V]) DeleteFunc(del func(key K) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, element := range c.byKey {
+		if del(key) {
+			c.remove(element)
+		}
+	}
+}
+
+func (c *resultCache[K, V]) evict() {
 	for c.bytes > c.maxBytes {
 		c.remove(c.recent.Back())
 	}

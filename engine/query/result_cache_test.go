@@ -28,3 +28,14 @@ func TestCacheRejectsLargeValues(t *testing.T) {
 	require.Zero(t, c.Bytes())
 	newResultCache[string, int](0).Put("any", 1, 1)
 }
+
+func TestCacheEvictsWhenAValueGrows(t *testing.T) {
+	c := newResultCache[string, int](8000)
+	c.Put("old", 1, 500)
+	c.Put("new", 2, 500)
+	c.Grow("new", 7500)
+	_, ok := c.Get("old")
+	require.False(t, ok)
+	c.DeleteFunc(func(key string) bool { return key == "new" })
+	require.Zero(t, c.Bytes())
+}

@@ -283,8 +283,11 @@ func (w *Worker) places(f *DayFile, ties []tie, first uint32) error {
 	}
 	moved, err := w.movedInFile(f)
 	for place, m := range moved {
-		if i, ok := slices.BinarySearchFunc(ties, tie{source: first + m.section, row: m.row}, compareStored); ok {
+		if i, ok := slices.BinarySearchFunc(ties, tie{source: first + m.section(), row: m.row}, compareStored); ok {
 			ties[i].place = len(w.line) + place
+			if m.isAhead() {
+				ties[i].place = place - len(moved)
+			}
 		}
 	}
 	return err

@@ -34,7 +34,7 @@ func (p *Part) MergedOfDay() *Merged {
 	return p.Merged.Merged
 }
 
-// Moves reports whether the rows of a range of persons can be others than those stored under their ordinals.
+// Moves reports whether the rows of a range of persons can differ from those stored under their ordinals.
 func (p *Part) Moves(r Persons) bool { return p.Remap || p.MergedOfDay().Affects(r) }
 
 // Times is a range of event time [From, To) in microseconds.

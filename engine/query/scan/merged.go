@@ -5,7 +5,10 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
+	"unsafe"
 
+	"spoor/index"
 	"spoor/segment"
 )
 
@@ -19,12 +22,16 @@ import (
 // Merged has the persons of one day of a file who were merged since it was written, and finds their rows when they are first
 // needed. It does not keep the file in memory. It is safe for concurrent use.
 type Merged struct {
-	stored  []uint32 // ascending
-	current []uint32 // of each of stored
-	targets []uint32 // current, ascending
+	set     *index.Persons // of stored
+	stored  []uint32       // ascending
+	current []uint32       // of each of stored
+	targets []uint32       // current, ascending
 
 	sections []MergedSection
 	timeline movedRows
+
+	bytes atomic.Int64
+	grown func(bytes int64)
 }
 
 // MergedSection is Merged for one section.
@@ -34,14 +41,22 @@ type MergedSection struct {
 }
 
 // NewMerged takes the stored ordinals of the merged persons, ascending, the current ordinal of each, and the number of sections
-// of the day. It keeps the slices.
-func NewMerged(stored, current []uint32, sections int) *Merged {
-	m := &Merged{stored: stored, current: current, targets: slices.Sorted(slices.Values(current)), sections: make([]MergedSection, sections)}
+// of the day. It keeps the slices. grown is called with the new value of Bytes when rows were found.
+func NewMerged(stored, current []uint32, sections int, grown func(bytes int64)) *Merged {
+	m := &Merged{
+		set: index.NewPersons(stored), stored: stored, current: current, targets: slices.Sorted(slices.Values(current)),
+		sections: make([]MergedSection, sections), grown: grown,
+	}
+	const bytesPerPerson = 16
+	m.bytes.Store(int64(len(stored)*bytesPerPerson + sections*int(unsafe.Sizeof(MergedSection{}))))
 	for i := range m.sections {
 		m.sections[i].Merged = m
 	}
 	return m
 }
+
+// Bytes returns the memory in use.
+func (m *Merged) Bytes() int64 { return m.bytes.Load() }
 
 // Equal reports whether m was made for these persons.
 func (m *Merged) Equal(stored, current []uint32) bool {
@@ -107,15 +122,19 @@ func seek[T uint32 | uint64](sorted []T, at int, v T) int {
 
 // movedRow is a row of a merged person.
 type movedRow struct {
-	key     uint64 // with the current ordinal
-	row     uint32
-	section uint32 // index in the day; only in a timeline
+	key    uint64 // with the current ordinal
+	row    uint32
+	origin uint32 // section<<1 | isAhead
 }
 
-// BytesPerMovedRow is the memory of a Merged for each row of its persons, once it has found all of them.
-const BytesPerMovedRow = 32
+// section returns the index of the row's section in the day. It is only known in a timeline.
+func (m *movedRow) section() uint32 { return m.origin >> 1 }
 
-// movedRows are sorted by key and arrival.
+// isAhead reports whether the row is stored before those of its current person. It then comes before those with the same
+// time, as it will after a compaction.
+func (m *movedRow) isAhead() bool { return m.origin&1 != 0 }
+
+// movedRows are sorted by key, stored person and arrival.
 type movedRows struct {
 	mu    sync.Mutex
 	found bool
@@ -124,7 +143,7 @@ type movedRows struct {
 
 // of returns the rows that have moved to a range of persons. find returns all rows in their stored order; it is called until
 // it has succeeded once.
-func (m *movedRows) of(r Persons, find func() ([]movedRow, error)) ([]movedRow, error) {
+func (m *movedRows) of(r Persons, owner *Merged, find func() ([]movedRow, error)) ([]movedRow, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.found {
@@ -141,6 +160,7 @@ func (m *movedRows) of(r Persons, find func() ([]movedRow, error)) ([]movedRow, 
 			m.rows[i] = rows[from]
 		}
 		m.found = true
+		owner.grown(owner.bytes.Add(int64(len(rows)) * int64(unsafe.Sizeof(movedRow{}))))
 	}
 	first := func(person uint32) int {
 		return sort.Search(len(m.rows), func(i int) bool { return segment.KeyPerson(m.rows[i].key) >= person })
@@ -153,16 +173,26 @@ func (w *Worker) movedTo(r Persons, s *segment.Section, m *MergedSection) ([]mov
 	if m == nil || s.Erased() || len(within(m.targets, r)) == 0 {
 		return nil, nil
 	}
-	return m.rows.of(r, func() (rows []movedRow, err error) {
+	return m.rows.of(r, m.Merged, func() (rows []movedRow, err error) {
+		if persons, err := s.Persons(); err != nil || !persons.Intersects(m.set) {
+			return nil, err
+		}
 		for from := 0; from < s.Rows(); from += segment.BlockRows {
+			if err := w.stopped(); err != nil {
+				return nil, err
+			}
 			w.block = grow(w.block, min(segment.BlockRows, s.Rows()-from))
 			keys := w.block
 			if err := s.Keys(keys, from, from+len(keys), &w.x); err != nil {
 				return nil, err
 			}
 			for i, found := nextOf(m.stored, 0, keys, 0); i < len(m.stored); i, found = nextOf(m.stored, i, keys, found.to) {
+				origin := uint32(0)
+				if m.stored[i] < m.current[i] {
+					origin = 1
+				}
 				for at := found.from; at < found.to; at++ {
-					rows = append(rows, movedRow{key: keys[at] - firstKey(m.stored[i]) + firstKey(m.current[i]), row: uint32(from + at)})
+					rows = append(rows, movedRow{key: keys[at] - firstKey(m.stored[i]) + firstKey(m.current[i]), row: uint32(from + at), origin: origin})
 				}
 			}
 		}
@@ -196,7 +226,7 @@ func (w *Worker) movedInFile(f *DayFile) ([]movedRow, error) {
 	if f.Merged == nil || len(within(f.Merged.targets, w.Persons)) == 0 {
 		return nil, nil
 	}
-	return f.Merged.timeline.of(w.Persons, func() ([]movedRow, error) { return w.findMovedInFile(f) })
+	return f.Merged.timeline.of(w.Persons, f.Merged, func() ([]movedRow, error) { return w.findMovedInFile(f) })
 }
 
 // findMovedInFile follows the timeline, which alone has the order of different events with the same time.
@@ -224,7 +254,7 @@ func (w *Worker) findMovedInFile(f *DayFile) (rows []movedRow, err error) {
 		for _, s := range line {
 			p := &sections[s]
 			if len(p.moved) > 0 && p.moved[0].row == p.row {
-				rows = append(rows, movedRow{key: p.moved[0].key, row: p.row, section: s})
+				rows = append(rows, movedRow{key: p.moved[0].key, row: p.row, origin: s<<1 | p.moved[0].origin})
 				p.moved = p.moved[1:]
 			}
 			p.row++
@@ -265,24 +295,26 @@ func (w *Worker) passingMoved(p Part) ([]movedRow, error) {
 }
 
 // moveKeys corrects the keys that were read of a part with merged persons.
-func (w *Worker) moveKeys(wanted Bits, day int32, index int, p Part, times Times, withRows bool, out *Keys) error {
+func (w *Worker) moveKeys(wanted Bits, day int32, part int, p Part, times Times, withRows bool, out *Keys) error {
 	moved, err := w.passingMoved(p)
 	if err != nil {
 		return err
 	}
 	stored := len(out.K)
+	merges := moves{ahead: make([]bool, 0, len(moved)), without: within(p.Merged.stored, w.Persons)}
 	for _, m := range moved {
 		isWanted := wanted == nil || wanted.Has(int(segment.KeyPerson(m.key)-w.Persons.Lo))
 		if !isWanted || !times.has(segment.KeyTime(m.key, day)) {
 			continue
 		}
 		out.K = append(out.K, m.key)
+		merges.ahead = append(merges.ahead, m.isAhead())
 		if withRows {
 			out.Row = append(out.Row, m.row)
-			out.Part = append(out.Part, uint16(index))
+			out.Part = append(out.Part, uint16(part))
 		}
 	}
-	order := w.splicer.plan(out.K, stored, within(p.Merged.stored, w.Persons))
+	order := w.splicer.plan(out.K, stored, merges)
 	splice(&out.K, &w.splicer.keys, order)
 	if withRows {
 		splice(&out.Row, &w.splicer.words, order)
@@ -306,23 +338,25 @@ func (w *Worker) moveTimeline(file uint16, f *DayFile, times Times, withRows boo
 		}
 	}
 	stored := len(out.K)
+	merges := moves{ahead: make([]bool, 0, len(moved)), without: within(f.Merged.stored, w.Persons)}
 	for _, m := range moved {
-		next := passing[m.section]
+		next := passing[m.section()]
 		if len(next) == 0 || next[0].row != m.row {
 			continue
 		}
-		passing[m.section] = next[1:]
+		passing[m.section()] = next[1:]
 		if !times.has(segment.KeyTime(m.key, f.Day)) {
 			continue
 		}
 		out.K = append(out.K, m.key)
-		out.Mark = append(out.Mark, f.Take[m.section].Mark)
+		merges.ahead = append(merges.ahead, m.isAhead())
+		out.Mark = append(out.Mark, f.Take[m.section()].Mark)
 		if withRows {
 			out.File = append(out.File, file)
-			out.Section = append(out.Section, m.section)
+			out.Section = append(out.Section, m.section())
 			out.Row = append(out.Row, m.row)
 		}
 	}
-	w.splicer.timeline(out, stored, within(f.Merged.stored, w.Persons), withRows)
+	w.splicer.timeline(out, stored, merges, withRows)
 	return nil
 }

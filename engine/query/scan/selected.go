@@ -153,19 +153,21 @@ func translate(dst, codes, table []uint32) int {
 	return len(codes)
 }
 
-// ReleaseTexts drops what was kept of dictionaries, for a numbering that outlives its query.
-func (g *Groups) ReleaseTexts() {
-	g.byCode = codeTables{}
-	clear(g.tables)
-	g.table = nil
-	g.computed = nil
+// Freeze drops all but the values, for a numbering that outlives its query, and returns about how many bytes their texts take.
+// Nothing can be added afterwards.
+func (g *Groups) Freeze() (bytes int64) {
+	for text := range g.byText {
+		bytes += int64(len(text))
+	}
+	*g = Groups{values: g.values}
+	return bytes
 }
 
-// ReleaseTexts drops buffers and what was kept of dictionaries, for a numbering that outlives its query.
-func (t *Tuples) ReleaseTexts() {
-	t.byCode = codeTables{}
-	clear(t.cols)
+// Freeze is Groups.Freeze for all fields.
+func (t *Tuples) Freeze() (bytes int64) {
+	*t = Tuples{fields: t.fields, tuples: t.tuples}
 	for _, g := range t.fields {
-		g.ReleaseTexts()
+		bytes += g.Freeze()
 	}
+	return bytes
 }

@@ -13,9 +13,17 @@ type splicer struct {
 // stretch is the indexes [from, to).
 type stretch struct{ from, to int }
 
-// plan returns the order of keys, whose second run begins at an index. Of equal keys, those of the first run come first. It leaves
-// some persons, which are ascending, out of the first run. The result is valid until the next call.
-func (s *splicer) plan(keys []uint64, second int, without []uint32) []stretch {
+// moves describes a second run that has the rows of merged persons.
+type moves struct {
+	without []uint32 // persons to leave out of the first run, ascending
+	ahead   []bool   // by row of the second run: whether it comes before equal keys of the first
+}
+
+// plan returns the order of the runs keys[:second] and keys[second:]. Of equal keys, those of the first run come first, unless
+// m says otherwise. The result is valid until the next call.
+func (s *splicer) plan(keys []uint64, second int, m moves) []stretch {
+	without := m.without
+	isAhead := func(j int) bool { return j-second < len(m.ahead) && m.ahead[j-second] }
 	s.order = s.order[:0]
 	first := keys[:second]
 	i, j := 0, second
@@ -24,10 +32,15 @@ func (s *splicer) plan(keys []uint64, second int, without []uint32) []stretch {
 		without = without[passed:]
 		for end := dropped.from; i < end; {
 			j = s.take(j, seek(keys, j, first[i]))
-			if j == len(keys) {
+			switch {
+			case j == len(keys):
 				i = s.take(i, end)
-			} else {
+			case !isAhead(j):
 				i = s.take(i, seek(first[:end], i, keys[j]+1))
+			case keys[j] == first[i]:
+				j = s.take(j, j+1)
+			default:
+				i = s.take(i, seek(first[:end], i, keys[j]))
 			}
 		}
 		i = dropped.to
@@ -62,8 +75,8 @@ func splice[T any](column, spare *[]T, order []stretch) {
 }
 
 // timeline puts a timeline in the order of plan.
-func (s *splicer) timeline(t *Timeline, second int, without []uint32, withRows bool) {
-	order := s.plan(t.K, second, without)
+func (s *splicer) timeline(t *Timeline, second int, m moves, withRows bool) {
+	order := s.plan(t.K, second, m)
 	splice(&t.K, &s.keys, order)
 	splice(&t.Mark, &s.words, order)
 	if withRows {
@@ -83,7 +96,7 @@ func (s *splicer) insert(a, b *Keys, withRows bool) {
 	}
 	second := len(a.K)
 	a.append(b, withRows)
-	order := s.plan(a.K, second, nil)
+	order := s.plan(a.K, second, moves{})
 	splice(&a.K, &s.keys, order)
 	if withRows {
 		splice(&a.Row, &s.words, order)

@@ -71,7 +71,7 @@ func (w *Worker) Timeline(files []DayFile, times Times, withRows bool, out *Time
 		for i := 0; i+step < len(lines); i += 2 * step {
 			second := len(lines[i].K)
 			lines[i].append(&lines[i+step])
-			w.splicer.timeline(&lines[i], second, nil, withRows)
+			w.splicer.timeline(&lines[i], second, moves{}, withRows)
 		}
 	}
 	if len(lines) > 0 {
