@@ -11,6 +11,7 @@ import (
 	"spoor/engine/erasure"
 	"spoor/engine/event"
 	"spoor/engine/person"
+	"spoor/index"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -450,6 +451,9 @@ func (db *DB) resolve(p *part) {
 	lastUser, lastAnon := ^uint32(0), ^uint32(0)
 	var person, user, anon uint32
 	for i := range b.N {
+		if i%index.PrefetchTexts == 0 {
+			prefetchPersons(x, b, i)
+		}
 		if p.skip != nil && p.skip[i] {
 			continue
 		}
@@ -468,6 +472,21 @@ func (db *DB) resolve(p *part) {
 			p.anon[i] = anon + 1
 		}
 	}
+}
+
+// prefetchPersons prepares the lookups for the next rows of a batch.
+func prefetchPersons(x *person.Graph, b *batch.Batch, from int) {
+	users := make([][]byte, 0, index.PrefetchTexts)
+	anons := make([][]byte, 0, index.PrefetchTexts)
+	for i := from; i < min(from+index.PrefetchTexts, b.N); i++ {
+		if id, ok := b.Users.At(i); ok {
+			users = append(users, id)
+		}
+		if id, ok := b.Anons.At(i); ok {
+			anons = append(anons, id)
+		}
+	}
+	x.Prefetch(users, anons)
 }
 
 // maxLevel0 is the number of flushed files that may wait for a running merge.

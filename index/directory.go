@@ -39,6 +39,8 @@ type Directory struct {
 	free  int   // free bytes in the current chunk for short texts
 	chunk int   // its number
 	bytes int64 // in all chunks
+
+	touched byte // keeps the compiler from dropping the reads of Prefetch
 }
 
 // refChunk holds references: chunk<<44 | offset<<24 | length.
@@ -77,6 +79,39 @@ func (d *Directory) get(text []byte, tag uint32) (ord uint32, ok bool) {
 		}
 	}
 	return 0, false
+}
+
+// PrefetchTexts is how many texts Prefetch takes at once.
+const PrefetchTexts = 32
+
+// Prefetch brings what lookups of some texts need into the processor's cache. A lookup in a large directory waits for memory three
+// times in a row: for the slot, the reference and the text. Here, the waits of all texts overlap. It needs the lock of GetOrAdd.
+func (d *Directory) Prefetch(texts [][]byte) {
+	const cachedTexts = 50_000 // up to so many are mostly in the cache anyway
+	if d.Len() < cachedTexts {
+		return
+	}
+	var tags [PrefetchTexts]uint32
+	var ords [PrefetchTexts]uint32
+	for i, text := range texts {
+		tags[i] = d.tag(text)
+	}
+	touched := byte(0)
+	for _, tag := range tags[:len(texts)] {
+		touched += byte(d.table.slots[d.table.home(tag)])
+	}
+	found := ords[:0]
+	for _, tag := range tags[:len(texts)] {
+		if it := (Candidates{slots: d.table.slots, tag: tag, at: d.table.home(tag)}); it.Next() {
+			found = append(found, it.loc)
+		}
+	}
+	for _, ord := range found {
+		if text := d.Text(ord); len(text) > 0 {
+			touched += text[0] + text[len(text)-1]
+		}
+	}
+	d.touched = touched
 }
 
 // GetOrAdd returns the ordinal of a text, and adds a copy of the text if it is new. It panics if
