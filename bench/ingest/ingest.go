@@ -94,7 +94,7 @@ func (m *measurement) source(ctx context.Context) (batches, error) {
 		s, err := index(m.c.From, m.c.Batch)
 		return &pass{source: s}, err
 	}
-	if m.c.Workload.Events > MaxFileEvents {
+	if m.c.Workload.Events > MaxFileEvents || m.c.Connections > maxFileConnections {
 		return newStream(m.c.Workload, m.c.Batch)
 	}
 	m.c.Progress("making events")

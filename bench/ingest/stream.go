@@ -11,6 +11,9 @@ import (
 // generated while they are sent. That lowers the events per second, because it takes processor time from the server.
 const MaxFileEvents = 20_000_000
 
+// maxFileConnections is the same for connections, each of which opens the file.
+const maxFileConnections = 1024
+
 // stream generates the batches of a workload when they are needed.
 type stream struct {
 	size int // events per batch
