@@ -45,10 +45,11 @@ type loaded struct {
 }
 
 const (
-	// retryAfter is the delay before a retry.
-	retryAfter = 10 * time.Millisecond
+	// retryAfter is the delay before the first retry. It doubles up to maxDoublings times.
+	retryAfter   = 10 * time.Millisecond
+	maxDoublings = 7
 	// maxTries limits the attempts for a batch, to a few minutes in total.
-	maxTries = 10_000
+	maxTries = 200
 	// maxAnswerBytes limits the size of a response, which lists each rejected event.
 	maxAnswerBytes = 16 << 20
 )
@@ -83,14 +84,8 @@ func (l *loader) send(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = reader.Close() }()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", l.address)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-
-	c := &connection{loader: l, conn: conn, in: bufio.NewReader(conn), reader: reader}
+	c := &connection{loader: l, reader: reader}
+	defer c.close()
 	var sums loaded
 	for size, events := reader.next(); events > 0; size, events = reader.next() {
 		if err := c.batch(ctx, size, events, &sums); err != nil {
@@ -113,26 +108,54 @@ func (l *loader) send(ctx context.Context) error {
 // connection is one of the connections of a loader.
 type connection struct {
 	*loader
-	conn    net.Conn
+	conn    net.Conn    // nil while closed
+	unwatch func() bool // of the context that closes conn
 	in      *bufio.Reader
 	reader  batchReader
 	request bytes.Buffer
 }
 
+// open connects, unless the connection is open.
+func (c *connection) open(ctx context.Context) error {
+	if c.conn != nil {
+		return nil
+	}
+	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", c.address)
+	if err != nil {
+		return err
+	}
+	c.conn = conn
+	c.in = bufio.NewReader(conn)
+	c.unwatch = context.AfterFunc(ctx, func() { _ = conn.Close() })
+	c.request.Reset()
+	return nil
+}
+
+func (c *connection) close() {
+	if c.conn != nil {
+		c.unwatch()
+		_ = c.conn.Close()
+		c.conn = nil
+	}
+}
+
 // batch sends the current batch until the server accepts it.
 func (c *connection) batch(ctx context.Context, size int64, events int, sums *loaded) error {
-	for range maxTries {
-		begin := time.Now()
-		status, body, err := c.post(size)
-		if err != nil {
+	for try := range maxTries {
+		if err := c.open(ctx); err != nil {
 			return err
 		}
-		if status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests {
+		begin := time.Now()
+		status, body, err := c.post(size)
+		if err != nil { // an overloaded server closes connections instead of reading their requests
+			c.close()
+		}
+		if err != nil || status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests {
 			sums.retries++
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
-			case <-time.After(retryAfter):
+			case <-time.After(retryAfter << min(try, maxDoublings)):
 			}
 			continue
 		}
@@ -153,7 +176,7 @@ func (c *connection) batch(ctx context.Context, size int64, events int, sums *lo
 		sums.rejected += int64(len(answer.Rejected))
 		return nil
 	}
-	return fmt.Errorf("the server was overloaded %d times", maxTries)
+	return fmt.Errorf("the server was overloaded or closed the connection %d times", maxTries)
 }
 
 // smallBody is up to how many bytes a body is sent in one packet with the header, as HTTP clients do.
