@@ -92,7 +92,8 @@
       ? t('cached result')
       : r.stats.rows_scanned > 0 &&
         t(`${count(r.stats.rows_scanned, 'event')} scanned in ${duration(r.stats.elapsed_ms / 1000)}`)
-    return [r.as_of.data_through && `Includes events up to ${dateTime(r.as_of.data_through)}`, scanned]
+    const engine = r.stats.engine && t(`answered by ${r.stats.engine}`)
+    return [r.as_of.data_through && `Includes events up to ${dateTime(r.as_of.data_through)}`, scanned, engine]
       .filter(Boolean)
       .join(' · ')
   }

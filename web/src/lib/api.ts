@@ -234,6 +234,7 @@ export interface Stats {
   rows_scanned: number
   bytes_read: number
   cached?: boolean
+  engine?: string
 }
 
 interface Common {

@@ -66,6 +66,7 @@ const sentences: Record<string, Sentence> = {
   'deletion.create': (who) => t(`${who} asked for a deletion`),
   'change.preview': (who) => t(`${who} looked at what a change would do`),
   'retention.save': (who) => t(`${who} changed how long events are kept`),
+  'engine.save': (who) => t(`${who} changed which engine answers queries`),
   'export.create': (who) => t(`${who} started an export to the archive`),
   'export.cancel': (who) => t(`${who} canceled an export to the archive`),
   'export.delete': (who, what) => t(`${who} deleted the export ${what}`),
