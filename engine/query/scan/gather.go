@@ -52,7 +52,10 @@ type Gather struct {
 
 // gathered is the state of a Gather. Its buffers belong to the worker.
 type gathered struct {
-	days    []gatheredDay
+	days []gatheredDay
+	// arena has the events of the latest days. Each range of persons has most of its events on another day, so a buffer for each
+	// day would grow to many times what is in use.
+	arena   []kernel.Event
 	sorted  []kernel.Event
 	line    Timeline
 	keys    Keys
@@ -98,7 +101,11 @@ func (g *Gather) Add(w *Worker, files []StepFile, times Times) (int, error) {
 	}
 	if g.gathered == nil {
 		g.gathered = &w.gathered
+		for i := range g.days {
+			g.days[i].events = nil
+		}
 		g.days = g.days[:0]
+		g.arena = g.arena[:0]
 	}
 	keys, rows, err := g.read(w, files, times)
 	if err != nil {
@@ -108,7 +115,10 @@ func (g *Gather) Add(w *Worker, files []StepFile, times Times) (int, error) {
 	day := &g.days[len(g.days)-1]
 	day.next = 0
 	runs := day.runs[:0]
-	events := grow(day.events, len(keys))
+	if cap(g.arena)-len(g.arena) < len(keys) { // earlier days keep the old one
+		g.arena = make([]kernel.Event, 0, cap(g.arena)*3/2+len(keys))
+	}
+	events := g.arena[len(g.arena):][:len(keys)]
 	n := 0
 	last := uint32(math.MaxUint32) // person
 	first := 0                     // event of the person
@@ -160,6 +170,7 @@ func (g *Gather) Add(w *Worker, files []StepFile, times Times) (int, error) {
 	}
 	day.events = events[:n]
 	day.runs = runs
+	g.arena = g.arena[:len(g.arena)+n]
 	g.bytes += int64(n) * int64(unsafe.Sizeof(kernel.Event{}))
 	return n, nil
 }
