@@ -25,7 +25,7 @@ import (
 
 func TestSQLForTheServerMatchesTheOracle(t *testing.T) {
 	first, ran, compared := number("SPOOR_ORACLE_SEED", 0), 0, 0
-	for seed := first; seed < first+number("SPOOR_ORACLE_WORLDS", 1); seed++ {
+	for seed := first; seed < first+number("SPOOR_ORACLE_WORLDS", 4); seed++ {
 		r := rand.New(rand.NewSource(int64(seed)))
 		w := workload.Random(r, workload.Size{Persons: 1 + r.Intn(8), Events: 50 + r.Intn(100)})
 		simplified(w)
