@@ -40,7 +40,7 @@ func TestAQueryIsWrittenAsSQL(t *testing.T) {
 	r := n.do("GET", "/api/sql/translate?q="+url.QueryEscape("trend count of view"+inMay), nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
 	require.Equal(t, []any{[]any{3.0}}, n.post("/api/sql", r.json(t)["sql"].(string)).json(t)["rows"])
-	require.Equal(t, 400, n.do("GET", "/api/sql/translate?q=paths", nil).status)
+	require.Equal(t, 400, n.do("GET", "/api/sql/translate?q=lifecycle+any", nil).status)
 }
 
 func TestTheTablesOfSQLAreListed(t *testing.T) {

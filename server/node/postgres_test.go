@@ -102,22 +102,7 @@ func TestSavedQueriesAreViews(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, []string{"saved revenue VIEW"}, lines(t, conn, "select table_schema, table_name, table_type from information_schema.tables where table_schema = 'saved'"))
 		require.Equal(t, []string{"2026-05-01 00:00:00 +0000 UTC 20"}, lines(t, conn, "select * from saved.revenue"))
-		require.Equal(t, []string{"period_start", "sum(price) of buy"}, lines(t, conn, "select column_name from information_schema.columns where table_name = 'revenue' order by ordinal_position"))
-		for _, c := range []struct{ query, columns, want string }{
-			{"funnel buy[price > 5] -> buy by price", "step, people, price", "1 1 20"},
-			{"retention buy -> any every day for 2", "sum(people)", "2"},
-			{"sessions every day", "sessions, people", "1 1"},
-			{"top price of buy where userId ends with 'n' and userId != 'bob'", "*", "20 1 1"},
-			{"users of buy", "person", "ann"},
-			{"events of buy", "event, person", "buy ann"},
-			{"lifecycle buy every day", "sum(new_people), sum(dormant_people)", "1 1"},
-			{"stickiness buy every day", "*", "1 1"},
-		} {
-			send(t, "PUT", url+"/api/queries/q", "", `{"query":"`+strings.ReplaceAll(c.query, "'", `\"`)+` from 2026-05-01 to 2026-05-03"}`)
-			conn, err := connect(t, cfg.Postgres, "spoor", "none")
-			require.NoError(t, err)
-			require.Equal(t, []string{c.want}, lines(t, conn, "select "+c.columns+" from saved.q"), c.query)
-		}
+		require.Equal(t, []string{"period", "sum(price)"}, lines(t, conn, "select column_name from information_schema.columns where table_name = 'revenue' order by ordinal_position"))
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"spoor/engine/query/parser"
 	"spoor/engine/query/sql"
-	"spoor/engine/query/sqlgen"
 	"spoor/server"
 )
 
@@ -42,11 +41,11 @@ func (b *Backend) TranslateQuery(text string) (string, error) {
 	if err != nil {
 		return "", queryFailure(err)
 	}
-	t, err := sqlgen.ForServer(q, b.now())
+	statement, err := sql.Translate(q, b.now())
 	if err != nil {
-		return "", &server.QueryError{Code: codeSQL, Message: err.Error()}
+		return "", b.sqlFailure(err)
 	}
-	return t.SQL + "\n", nil
+	return statement, nil
 }
 
 func (b *Backend) sqlFailure(err error) error {

@@ -71,10 +71,6 @@ var functions = map[string]function{
 	"to_date": {"date(to_time($1, 1))", Date, []Type{Text, Text}}, "make_date": {"printf('%04d-%02d-%02d', $1, $2, $3)", Date, []Type{Int}},
 	"to_char": call("to_char", Text, Timestamp, Text), "unixepoch": call("unixepoch", Float, Timestamp, Text), "julianday": call("julianday", Float, Timestamp),
 
-	// In the SQL of saved queries.
-	"epoch_us": call("epoch_us", Int, Timestamp), "from_epoch_us": call("from_epoch_us", Timestamp, Int), "text_of": call("text_of", Text),
-	"number_of": call("number_of", Float), "ends_with": call("ends_with", Bool, Text), "percentile_cont": call("percentile_cont", Float),
-
 	// About the server. Descriptions and permissions that it does not have are NULL.
 	"version": {"'PostgreSQL 16.0, served by Spoor'", Text, nil}, "current_schema": {"'public'", Text, nil}, "current_schemas": {`'["pg_catalog","public"]'`, TextArray, nil},
 	"pg_get_userbyid": {"'spoor'", Text, nil},

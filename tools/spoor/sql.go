@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"spoor/engine/query/parser"
+	"spoor/engine/query/sql"
 	"spoor/engine/query/sqlgen"
 	"spoor/server/archive/engines"
 	"spoor/tools/internal/client"
@@ -71,11 +72,11 @@ func translate(env *environment, text string) error {
 	if err != nil {
 		return err
 	}
-	t, err := sqlgen.ForServer(q, time.Now())
+	statement, err := sql.Translate(q, time.Now())
 	if err != nil {
 		return err
 	}
-	_, err = io.WriteString(env.Stdout, t.SQL+"\n")
+	_, err = io.WriteString(env.Stdout, statement)
 	return err
 }
 

@@ -17,7 +17,7 @@ import (
 	"spoor/engine/erasure"
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
-	"spoor/engine/query/sqlgen"
+	"spoor/engine/query/sql"
 )
 
 // history is a random history of a store: events, merged persons, deletions and compactions.
@@ -223,7 +223,6 @@ func TestTranslatedQueriesHaveTheSameNumbers(t *testing.T) {
 			`trend count of any by user.plan`,
 			"top item of buy", "sessions", "sessions every day",
 			"retention view -> buy every day for 5", "retention any -> any every week for 2",
-			"funnel view -> buy -> a -> b -> c -> d -> e -> f -> g -> h -> i -> j",
 			"funnel view -> buy within 1d", "funnel view[price > 5] -> search -> buy within 2h", "funnel (view or search) -> buy where price < 40",
 		} {
 			if !strings.Contains(text, " last ") {
@@ -231,9 +230,8 @@ func TestTranslatedQueriesHaveTheSameNumbers(t *testing.T) {
 			}
 			q, err := parser.Parse(text)
 			require.NoError(t, err, text)
-			translation, err := sqlgen.ForServer(q, now)
+			statement, err := sql.Translate(q, now)
 			require.NoError(t, err, text)
-			statement := translation.SQL
 			result, err := e.Query(ctx, text)
 			require.NoError(t, err, text)
 			got, err := try(t, h.db, statement)
@@ -251,18 +249,12 @@ func numbersIn(table string, q *parser.Query) (values []string) {
 	for line := range strings.Lines(table) {
 		cells := strings.Split(strings.TrimSuffix(line, "\n"), " | ")
 		switch {
-		case q.Kind == parser.KindRetention && cells[1] == "-1": // the size of the cohort
-			cells = nil
 		case q.Kind == parser.KindRetention:
 			cells = cells[2:3]
-		case q.Kind == parser.KindFunnel:
-			cells = cells[1:2]
-		case q.Kind == parser.KindSessions:
-			cells = cells[:len(cells)-1]
 		case q.Kind == parser.KindTop:
 			cells = cells[1:]
-		case q.Kind == parser.KindTrend && len(q.By) > 0:
-			cells = cells[len(cells)-len(q.Trend.Series):]
+		case q.Kind == parser.KindTrend:
+			cells = cells[len(q.By):]
 		}
 		for _, cell := range cells {
 			if n, err := strconv.ParseFloat(cell, 64); err == nil && n != 0 {
@@ -271,4 +263,24 @@ func numbersIn(table string, q *parser.Query) (values []string) {
 		}
 	}
 	return values
+}
+
+func TestQueriesWithoutShortSQLAreRefused(t *testing.T) {
+	now := time.Date(2026, 5, 20, 0, 0, 0, 0, time.UTC)
+	for _, text := range []string{
+		"lifecycle any", "paths from a", "experiment properties.v goal b exposure a", "trend count of a compare", "trend count of a first time",
+		"trend users rolling 7d of a every day", "trend avg(count per user) of a", "trend count of a by hour(timestamp)", "trend sum(products[].price) of a",
+		"trend sum(price * quantity) of a", "trend users of a counting user.company", `trend count of a where user in cohort "x"`, `trend count of a where plan = "x" ignoring case`,
+		"trend count of a where plan = null", `trend count of a where plan > "1.9"`, "trend count of a every 6h", `trend count of a user "u1"`,
+		"retention a -> b every month", "retention a -> b for 1, 7, 30", "retention a -> b relative", "retention a -> b value price", "retention a -> b first",
+		"funnel a -> b order any", "funnel a -> b?  -> c", "funnel a -> a", "funnel a -> b never c", "funnel a -> b by plan", "funnel a -> b every day",
+		"sessions gap 10m", "sessions where plan = 1", "sessions by context.device", "users of a exactly 0",
+	} {
+		q, err := parser.Parse(text)
+		require.NoError(t, err, text)
+		statement, err := sql.Translate(q, now)
+		var refused *sql.Error
+		require.ErrorAs(t, err, &refused, "%s\n%s", text, statement)
+		require.Contains(t, refused.Message, "cannot be written as short SQL")
+	}
 }

@@ -159,5 +159,3 @@ func TestVirtualTablesAnswerLikeRealOnes(t *testing.T) {
 	}
 	require.Greater(t, succeeded, setting("SPOOR_SQL_STATEMENTS", 300)/2)
 }
-
-func literalText(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

@@ -197,7 +197,6 @@ func setUp(db *sqlite3.Conn, c *catalog, more func(*sqlite3.Conn) error) error {
 	return errors.Join(
 		db.CreateCollation(timeCollation, compareTimes),
 		addTimeFunctions(db),
-		addQueryFunctions(db),
 		stats.Register(db),
 		regexp.Register(db),
 		addTable(db, "events", events, c.events, len(eventFields)),

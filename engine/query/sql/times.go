@@ -60,7 +60,7 @@ func parseTime(text string) (micros int64, ok bool) {
 	if len(text) < len("2006") || len(text) > longest || text[0] < '0' || text[0] > '9' {
 		return 0, false
 	}
-	for _, layout := range [...]string{"2006-01-02 15:04:05", "2006-01-02", "2006-01-02 15:04", "2006-01", "2006"} {
+	for _, layout := range [...]string{"2006-01-02", "2006-01-02 15:04:05", "2006-01-02 15:04", "2006-01", "2006"} {
 		// The parser accepts a fraction after the seconds.
 		if t, err := time.Parse(layout, text); err == nil {
 			return t.UnixMicro(), true

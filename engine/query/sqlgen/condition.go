@@ -135,9 +135,6 @@ func (w *writer) inOrder(text string, op parser.CompareOp, l *parser.Literal) st
 var digitsInText = regexp.MustCompile("[0-9]+")
 
 func (w *writer) isNull(f *parser.Field, v value) string {
-	if v.untyped != "" {
-		panic(refuse("a comparison with null"))
-	}
 	if v.json == "" || len(f.Calls) > 0 {
 		return "false"
 	}
@@ -173,8 +170,6 @@ func (w *writer) exists(e *parser.Exists) string {
 	switch {
 	case v.time != "":
 		found = "true"
-	case v.untyped != "":
-		found = v.untyped + " IS NOT NULL"
 	case v.json != "" && len(e.Field.Calls) == 0:
 		if e.Field.Scope != parser.ScopeUser {
 			w.columns["json"] = true
@@ -265,10 +260,10 @@ func (w *writer) inCohort(e *parser.InCohort) string {
 
 // saved returns the query of a saved cohort.
 func (w *writer) saved(name string) *parser.Query {
-	if w.src.Cohort == nil {
-		panic(refuse("the saved cohort %q", name))
+	text := ""
+	if w.src.Cohort != nil {
+		text = w.src.Cohort(name)
 	}
-	text := w.src.Cohort(name)
 	if text == "" {
 		panic(refuse("the saved cohort %q, which is not in the archive", name))
 	}

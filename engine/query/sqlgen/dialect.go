@@ -17,7 +17,7 @@ const (
 	Trino      Dialect = "trino"
 )
 
-// Dialects are those of other engines.
+// Dialects are all of them.
 var Dialects = []Dialect{DuckDB, ClickHouse, Spark, Trino}
 
 // words are what the dialects write differently. Arguments are numbered, as in fmt.
@@ -61,7 +61,6 @@ type words struct {
 }
 
 var dialects = map[Dialect]words{
-	server: serverWords,
 	DuckDB: {
 		text: "VARCHAR", number: "DOUBLE", integer: "BIGINT", boolean: "BOOLEAN", time: "TIMESTAMPTZ",
 		moment:  "TIMESTAMPTZ '%s+00'",
@@ -145,10 +144,6 @@ var dialects = map[Dialect]words{
 // name quotes the name of a column.
 func (d Dialect) name(s string) string {
 	switch d {
-	case server:
-		if own, ok := serverNames[s]; ok {
-			return own
-		}
 	case ClickHouse:
 		return "`" + strings.NewReplacer(`\`, `\\`, "`", "\\`").Replace(s) + "`"
 	case Spark:
@@ -161,9 +156,6 @@ func (d Dialect) name(s string) string {
 func (d Dialect) quoted(s string) string {
 	if d == ClickHouse || d == Spark {
 		return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`, "\n", `\n`, "\r", `\r`, "\x00", `\0`).Replace(s) + "'"
-	}
-	if d == server && strings.ContainsAny(s, "\x00\n\r") {
-		panic(refuse("a text of several lines"))
 	}
 	var parts []string
 	text := 0
@@ -257,9 +249,6 @@ func (d Dialect) rows(alias string, columns []string, rows [][]int64) string {
 	list := strings.Join(texts, ", ")
 	if d == ClickHouse {
 		return fmt.Sprintf("values('%s Int64', %s) AS %s", strings.Join(columns, " Int64, "), list, alias)
-	}
-	if d == server {
-		return fmt.Sprintf("(WITH v(%s) AS (VALUES %s) SELECT * FROM v) AS %s", strings.Join(columns, ", "), list, alias)
 	}
 	return fmt.Sprintf("(VALUES %s) AS %s(%s)", list, alias, strings.Join(columns, ", "))
 }

@@ -109,12 +109,12 @@ func (f *funnel) byMoments(marked string, period []string) (chains, reached, ope
 	}
 	isReached := []string{"reached_at IS NOT NULL", "began_at IS NOT NULL"}
 	steps := append(slices.Clone(unit), "step")
-	if (len(f.Holding) == 0 || f.Totals) && w.d != server {
+	if len(f.Holding) == 0 || f.Totals {
 		reached = w.step("reached", reachedComment, table{
 			columns: append(slices.Clone(steps), "min(reached_at) AS reached_at", fmt.Sprintf(w.firstBy, "began_at", "reached_at, -began_at")+" AS began_at"),
 			from:    candidates, where: isReached, groupBy: steps,
 		})
-	} else { // which of the chains it is matters for the group, or there is no firstBy
+	} else { // which of the chains it is matters for the group
 		reached = w.first("reached", reachedComment, table{columns: []string{"*"}, from: candidates, where: isReached}, steps, order)
 	}
 	if f.Totals {
@@ -498,9 +498,9 @@ func (f *funnel) inOrder(moments string) string {
 			from = f.earlier(from, k)
 		}
 		ended, open := f.extensions(k, isStrict)
-		columns := []string{"*", f.latest(ended) + fmt.Sprintf(" AS began_%d", k)}
+		columns := []string{"*", latest(ended) + fmt.Sprintf(" AS began_%d", k)}
 		if isStrict {
-			columns = append(columns, f.latest(open)+fmt.Sprintf(" AS open_%d", k))
+			columns = append(columns, latest(open)+fmt.Sprintf(" AS open_%d", k))
 		}
 		from = f.step(fmt.Sprint("chain_", k), "", table{columns: columns, from: from})
 		if isStrict && k < len(f.Steps) {
@@ -611,18 +611,14 @@ func (f *funnel) extensions(k int, isStrict bool) (ended, open []string) {
 const never = "-9000000000000000000"
 
 // latest returns the largest of some times; null if all are.
-func (f *funnel) latest(times []string) string {
+func latest(times []string) string {
 	if len(times) == 1 {
 		return times[0]
 	}
 	for i := range times {
 		times[i] = "coalesce(" + times[i] + ", " + never + ")"
 	}
-	function := "greatest"
-	if f.d == server {
-		function = "max"
-	}
-	return "nullif(" + function + "(" + list(times) + "), " + never + ")"
+	return "nullif(greatest(" + list(times) + "), " + never + ")"
 }
 
 // inAnyOrder adds at_k: the time of the k-th step that is taken by a chain that begins at this moment.

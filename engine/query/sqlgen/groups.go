@@ -2,7 +2,6 @@ package sqlgen
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"spoor/engine/query/parser"
@@ -44,13 +43,6 @@ func (w *writer) grouped(from string, limit int, sizes ...string) string {
 		return from
 	}
 	names := w.byNames()
-	if w.d == server { // lists all groups: ranking them would take SQLite longer than the rest
-		columns := []string{"*"}
-		for i, key := range w.keyNames() {
-			columns = append(columns, as(names[i], key))
-		}
-		return w.step("grouped", "", table{columns: columns, from: from})
-	}
 	order := make([]string, 0, len(sizes)+3*len(names))
 	for _, size := range sizes {
 		order = append(order, size+" DESC")
@@ -77,9 +69,7 @@ func (w *writer) keyNames() (names []string) {
 	if len(w.q.By) == 0 {
 		return nil
 	}
-	if w.d != server {
-		names = []string{"place"}
-	}
+	names = []string{"place"}
 	for i := range w.q.By {
 		names = append(names, fmt.Sprintf("key_%d", i+1))
 	}
@@ -91,9 +81,7 @@ func (w *writer) keyColumns() (columns []string) {
 	if len(w.q.By) == 0 {
 		return nil
 	}
-	if w.d != server {
-		columns = []string{"place"}
-	}
+	columns = []string{"place"}
 	for i := range w.q.By {
 		columns = append(columns, fmt.Sprintf("key_%d AS %s", i+1, w.d.name(w.label(w.q.By[i].Field.String()))))
 	}
@@ -102,9 +90,6 @@ func (w *writer) keyColumns() (columns []string) {
 
 // label makes a text the name of a column.
 func (w *writer) label(text string) string {
-	if w.d == server { // as in its table of events
-		text = strings.ReplaceAll(text, "properties.", "")
-	}
 	text = strings.Map(func(r rune) rune {
 		if r < ' ' {
 			return ' '
@@ -117,8 +102,8 @@ func (w *writer) label(text string) string {
 // sets groups rows by some columns, and with a breakdown by those and the group. Rows for everybody have no place.
 func (w *writer) sets(columns ...string) []string {
 	keys := w.keyNames()
-	if len(keys) == 0 || w.d == server {
-		return slices.Concat(columns, keys)
+	if len(keys) == 0 {
+		return columns
 	}
 	return []string{fmt.Sprintf("GROUPING SETS ((%s), (%s))", list(columns), list(append(append([]string{}, columns...), keys...)))}
 }

@@ -12,9 +12,6 @@ import (
 
 // list returns the members of a list, each as JSON text.
 func (w *writer) listOf(f *parser.Field) string {
-	if w.d == server {
-		panic(refuse(listMembers))
-	}
 	w.caveat = listMembers
 	if f.Scope == parser.ScopeUser {
 		v := w.trait(f.Keys)

@@ -10,13 +10,11 @@ import (
 func (w *writer) tallied() string {
 	u := w.q.Users
 	selected := w.selection(&u.Of)
+	w.reach.events = nil // `at most` and `exactly 0` include people who did something else
 	w.reach.include(w.from, w.to)
 	since := "min(" + when(selected, "t") + ")"
 	if u.Bound == parser.AtMost || u.Bound == parser.Exactly && u.Times == 0 {
 		since = "min(t)"
-	}
-	if u.Bound == parser.AtMost || u.Times == 0 { // includes people who did something else
-		w.reach.events = nil
 	}
 	bound := map[parser.Bound]string{parser.AtLeast: ">=", parser.AtMost: "<=", parser.Exactly: "="}[u.Bound]
 	return w.step("people", "", table{
@@ -30,9 +28,6 @@ func (w *writer) members(flag string) table {
 	people := w.tallied()
 	if w.q.Counting == nil {
 		return table{columns: []string{"person AS member", "true AS " + flag}, from: people}
-	}
-	if w.d == server {
-		panic(refuse("a cohort of accounts"))
 	}
 	v := w.keyOf(w.q.Counting) // everybody in these accounts
 	return table{
@@ -56,9 +51,6 @@ func (w *writer) users() string {
 	if w.q.Newest {
 		order = []string{"since DESC", "1 DESC"}
 	}
-	if w.d == server { // everybody, for joins
-		return table{columns: []string{name}, from: people, orderBy: order}.String()
-	}
 	return table{
 		columns: []string{name + " AS name", "count(*) OVER () AS people"}, from: people, orderBy: order, limit: w.q.Limit,
 	}.String()
@@ -66,9 +58,6 @@ func (w *writer) users() string {
 
 // named adds the names of persons to a step. A visitor can have the id of a user.
 func (w *writer) named(step string) (from, name string) {
-	if w.d == server {
-		return step, "person"
-	}
 	name = "substr(person, 3)"
 	persons := w.personsFrom()
 	if persons == "" {
@@ -91,13 +80,9 @@ func (w *writer) eventList() string {
 	if w.q.Newest {
 		order = []string{"t DESC", w.d.name("eventId") + " DESC"}
 	}
-	received := fmt.Sprintf(w.timestamp, "received") + " AS received_at"
-	columns := []string{w.d.name("json") + " AS event", received, w.d.name("sourceName") + " AS source", name + " AS person_name"}
-	if w.d == server {
-		columns = []string{"event", fmt.Sprintf(w.timestamp, "t") + " AS timestamp", name, "user_id", "anonymous_id", "properties", "context", "source", "event_id", received}
-	}
 	return table{
-		columns: columns, from: from, where: []string{w.inRange(), selected}, orderBy: order, limit: w.q.Limit,
+		columns: []string{w.d.name("json") + " AS event", fmt.Sprintf(w.timestamp, "received") + " AS received_at", w.d.name("sourceName") + " AS source", name + " AS person_name"},
+		from:    from, where: []string{w.inRange(), selected}, orderBy: order, limit: w.q.Limit,
 	}.String()
 }
 
@@ -140,8 +125,8 @@ func (w *writer) lifecycle() string {
 
 // ordered sorts by columns, after the place of the group if there is one.
 func (w *writer) ordered(columns ...string) []string {
-	if len(w.q.By) == 0 || w.d == server {
-		return append(w.keyNames(), columns...)
+	if len(w.q.By) == 0 {
+		return columns
 	}
 	return append([]string{"coalesce(place, 0)"}, columns...)
 }

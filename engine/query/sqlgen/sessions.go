@@ -98,10 +98,6 @@ func (w *writer) sessions() string {
 func (w *writer) allSets() []string {
 	keys := w.keyNames()
 	switch {
-	case w.d == server && w.isDivided():
-		return w.sets("period")
-	case w.d == server:
-		return keys
 	case w.isDivided() && len(keys) > 0:
 		return []string{fmt.Sprintf("GROUPING SETS ((), (period), (%s), (period, %s))", list(keys), list(keys))}
 	case w.isDivided():

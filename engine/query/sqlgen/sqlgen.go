@@ -1,5 +1,4 @@
-// Package sqlgen translates queries to SQL over the Parquet archive, for DuckDB, ClickHouse, Spark and Trino, and to
-// the SQL of the server itself.
+// Package sqlgen translates queries to SQL over the Parquet archive, for DuckDB, ClickHouse, Spark and Trino.
 //
 // Results are exactly those of Spoor. Queries that cannot be translated exactly return ErrUnsupported.
 //
@@ -10,7 +9,6 @@ package sqlgen
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"spoor/engine/query/parser"
@@ -44,9 +42,6 @@ type Translation struct {
 
 // Generate translates a query. Relative times are relative to now.
 func Generate(q *parser.Query, d Dialect, src Source, now time.Time) (t *Translation, err error) {
-	if hasManyPeriods(q, now) {
-		return nil, refuse("more than %d periods", maxPeriods)
-	}
 	from, to := q.Times(now)
 	t, err = translate(q, d, &src, now, from, to, maxTime)
 	if err != nil || q.Comparison == nil || q.Kind == parser.KindTrend {
@@ -59,24 +54,6 @@ func Generate(q *parser.Query, d Dialect, src Source, now time.Time) (t *Transla
 	}
 	t.Previous, err = translate(q, d, &src, now, before, until, end)
 	return t, err
-}
-
-// maxPeriods bounds the periods of a query, which are part of its SQL. The server has the same limit.
-const maxPeriods = 20_000
-
-func hasManyPeriods(q *parser.Query, now time.Time) bool {
-	if q.Every.IsZero() {
-		return false
-	}
-	exceeds := func(from, to int64) bool {
-		loc := q.Location()
-		from = q.Every.Start(from, loc)
-		for n := 0; n < maxPeriods && from < to; n++ {
-			from = q.Every.Next(from, loc)
-		}
-		return from < to
-	}
-	return exceeds(q.Times(now)) || q.Comparison != nil && exceeds(q.ComparedTimes(now))
 }
 
 // translate translates a query for a range. Events from end on do not count.
@@ -109,17 +86,10 @@ func write(q *parser.Query, d Dialect, src *Source, now time.Time, in Period, en
 	w.end = end
 	last := body(w)
 	w.finish()
-	if d == server {
-		s.steps = slices.Concat(s.serverSteps(last), s.steps)
-	} else {
-		s.steps = slices.Concat(s.baseSteps(), s.steps)
-	}
+	s.steps = slices.Concat(s.baseSteps(), s.steps)
 	date := func(micros int64) string { return time.UnixMicro(micros).UTC().Format(time.RFC3339Nano) }
 	text = fmt.Sprintf("-- %s\n-- Times are microseconds since 1970: %d is %s, and %d is %s.\n%s", q.Resolved(now), in.From, date(in.From), in.To, date(in.To), s.render(last))
 	text += s.settings
-	if parts := strings.SplitN(text, lacking, 3); len(parts) == 3 {
-		return nil, "", refuse("%s", parts[1])
-	}
 	if d == ClickHouse && len(text) > maxClickHouse {
 		return nil, "", refuse("so many periods, because ClickHouse reads at most %d KiB of SQL; use longer ones or a shorter range", maxClickHouse>>10)
 	}
@@ -138,7 +108,6 @@ type script struct {
 	properties map[string]bool // paths in use
 	caveat     string          // see Needs
 	isOrdered  bool            // see Ties
-	fields     []string        // columns of the server in use
 	traits     []trait
 	// eventColumns and traitColumns are computed columns. Each can use those before.
 	eventColumns, traitColumns []string
@@ -171,11 +140,7 @@ type writer struct {
 }
 
 func (s *script) writer(q *parser.Query, from, to int64) *writer {
-	name := "events"
-	if s.d == server { // which has a table of that name
-		name = "filtered"
-	}
-	w := &writer{script: s, q: q, from: from, to: to, end: maxTime, events: s.unique(name), person: "person"}
+	w := &writer{script: s, q: q, from: from, to: to, end: maxTime, events: s.unique("events"), person: "person"}
 	if q.Counting != nil {
 		w.person = "account"
 	}
@@ -219,9 +184,6 @@ func (w *writer) finish() {
 
 // one returns the condition for the events of one person: a userId, else an anonymousId.
 func (w *writer) one(id string) string {
-	if w.d == server {
-		panic(refuse("`user`"))
-	}
 	quoted := w.d.quoted(id)
 	persons := w.personsFrom()
 	if persons == "" {

@@ -122,10 +122,7 @@ func (t *trend) numbers(measures []*measure, byGroup bool) (name string) {
 	if byGroup {
 		by, groups = t.by(), t.keyNames()
 	}
-	columns := []string{t.person, "t"}
-	if list != nil || slices.ContainsFunc(measures, (*measure).TakesOneEvent) {
-		columns = append(columns, "received", t.d.name("eventId"), t.d.name("eventName"))
-	}
+	columns := []string{t.person, "t", "received", t.d.name("eventId"), t.d.name("eventName")}
 	columns = append(append(columns, flags...), by...)
 	for _, m := range measures {
 		if m.Agg == parser.AggDistinct {
@@ -359,7 +356,9 @@ func (t *trend) series(from string, keys []string) string {
 		order = append(order, "period")
 		columns = append(columns, t.calendar(0, t.ranges[0].periods).start("period")+" AS period_start")
 	}
-	order = t.ordered(order...)
+	if len(keys) > 0 {
+		order = append([]string{"place"}, order...)
+	}
 	columns = append(columns, keys...)
 	next := 0
 	for i := range t.q.Trend.Series {
@@ -393,9 +392,6 @@ func (t *trend) formula(s *parser.Series, f *parser.Formula, first int) string {
 
 // withTotals puts the numbers of everybody beside those of each group, also where a group has none in a period.
 func (t *trend) withTotals(own, totals string) string {
-	if t.d == server {
-		panic(refuse("`total`"))
-	}
 	var periods []string
 	if len(t.ranges) > 1 {
 		periods = append(periods, "side")

@@ -17,7 +17,6 @@ type value struct {
 	time                  string // microseconds
 	json                  string // its JSON text, null if the field is missing; "" for fields that are not sent as JSON
 	order                 string // sorts texts such as the days of the week, as in key.order; "" for the texts themselves
-	untyped               string // the value whatever its type, if the engine has such columns
 }
 
 // numberText matches text that is written like a number, and so counts as one.
@@ -42,9 +41,6 @@ func (w *writer) value(f *parser.Field) value {
 
 // stored returns the value that an event has, or the trait of its person.
 func (w *writer) stored(f *parser.Field) value {
-	if w.d == server && len(f.Keys) > 0 {
-		return w.serverField(f)
-	}
 	switch f.Scope {
 	case parser.ScopeProperty, parser.ScopeContext:
 		return w.property(f)
@@ -152,7 +148,6 @@ func (w *writer) everHad(f *parser.Field, v value) value {
 	add(&v.text, "_text")
 	add(&v.number, "_number")
 	add(&v.boolean, "_boolean")
-	add(&v.untyped, "_value")
 	v.json = ""
 	ranked := table{
 		columns: append(columns, "row_number() OVER (PARTITION BY person ORDER BY "+list(order)+") AS place"),
@@ -290,9 +285,6 @@ func (w *writer) day(local string) string {
 
 // numeric returns the field as a number: text that is written like one counts, too. It is "" if it never is one.
 func (w *writer) numeric(v value) string {
-	if v.untyped != "" {
-		return fmt.Sprintf(w.toNumber, v.untyped)
-	}
 	text := v.text
 	if text != "" && !isNothing(v) {
 		text = when(fmt.Sprintf(w.matches, text, w.d.quoted(numberText)), fmt.Sprintf(w.toNumber, text))
@@ -454,10 +446,6 @@ func (w *writer) keyOfValue(v value) key {
 		}
 	}
 	switch {
-	case v.untyped != "":
-		return key{column: v.untyped, order: []string{missing, "%s"}, isText: true}
-	case v.time != "" && w.d == server:
-		return key{column: fmt.Sprintf(w.timestamp, v.time), order: []string{"%s"}}
 	case v.time != "":
 		return key{column: v.time, order: []string{missing, "%s"}, kind: keyTime}
 	case len(one) == 1:

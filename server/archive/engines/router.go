@@ -110,6 +110,8 @@ func (r *Router) send(ctx context.Context, s *Setting, q *parser.Query, opt quer
 		return nil, declined("only Spoor hides small groups")
 	case q.Kind == parser.KindEvents || q.Kind == parser.KindUsers:
 		return nil, errWithinLimits // lists have cursors, and read little
+	case j.hasManyPeriods():
+		return nil, declined("the query has too many periods")
 	}
 	var err error
 	if j.view, err = r.Store.View(); err != nil {
@@ -148,6 +150,24 @@ func (r *Router) cohort(name string) (text string) {
 		return saved.Query
 	}
 	return ""
+}
+
+// maxPeriods bounds the periods of a query, which are part of its SQL.
+const maxPeriods = 10_000
+
+func (j *job) hasManyPeriods() bool {
+	if j.q.Every.IsZero() {
+		return false
+	}
+	exceeds := func(from, to int64) bool {
+		loc := j.q.Location()
+		from = j.q.Every.Start(from, loc)
+		for n := 0; n < maxPeriods && from < to; n++ {
+			from = j.q.Every.Next(from, loc)
+		}
+		return from < to
+	}
+	return exceeds(j.q.Times(j.now)) || j.q.Comparison != nil && exceeds(j.q.ComparedTimes(j.now))
 }
 
 func (j *job) events() (n int64) {
