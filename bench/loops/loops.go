@@ -3,6 +3,7 @@ package loops
 import (
 	"cmp"
 	"math"
+	"math/bits"
 	"regexp"
 	"slices"
 	"strconv"
@@ -10,7 +11,6 @@ import (
 	"time"
 
 	"spoor/bench/questions"
-	"spoor/index"
 	"spoor/internal/workload"
 )
 
@@ -53,10 +53,10 @@ func (t *Table) eventsPerMinute() [][]string {
 }
 
 func (t *Table) usersByCountry() [][]string {
-	users := t.distinct(len(t.country.texts), t.persons, func(sets []index.Bits, from, to int) {
+	users := t.distinct(len(t.country.texts), t.persons, func(sets []bitset, from, to int) {
 		persons := t.person[from:to]
 		for i, country := range t.country.codes[from:to] {
-			sets[country].Set(persons[i])
+			sets[country].add(persons[i])
 		}
 	})
 	return rows(users, t.country.label)
@@ -181,11 +181,11 @@ func (t *Table) priceRange() [][]string {
 }
 
 func (t *Table) distinctProducts() [][]string {
-	products := t.distinct(days, len(t.product.texts), func(sets []index.Bits, from, to int) {
+	products := t.distinct(days, len(t.product.texts), func(sets []bitset, from, to int) {
 		millis := t.millis[from:to]
 		for i, product := range t.product.codes[from:to] {
 			if product != 0 {
-				sets[millis[i]/day].Set(product)
+				sets[millis[i]/day].add(product)
 			}
 		}
 	})
@@ -213,11 +213,11 @@ func (t *Table) top(c *column) [][]string {
 	for i, code := range best {
 		rank[code] = uint8(i + 1)
 	}
-	users := t.distinct(len(best), t.persons, func(sets []index.Bits, from, to int) {
+	users := t.distinct(len(best), t.persons, func(sets []bitset, from, to int) {
 		persons := t.person[from:to]
 		for i, code := range c.codes[from:to] {
 			if r := rank[code]; r != 0 {
-				sets[r-1].Set(persons[i])
+				sets[r-1].add(persons[i])
 			}
 		}
 	})
@@ -240,22 +240,28 @@ func sums[T int | float64](t *Table, n int, loop func(cells []T, from, to int)) 
 	return parts[0]
 }
 
+type bitset []uint64
+
+func (b bitset) add(n uint32) { b[n/64] |= 1 << (n % 64) }
+
 // distinct runs a loop that adds numbers below limit to n sets on all cores, and returns the sizes of the sets.
-func (t *Table) distinct(n, limit int, loop func(sets []index.Bits, from, to int)) []int {
-	parts := parallel(len(t.millis), func(from, to int) []index.Bits {
-		sets := make([]index.Bits, n)
+func (t *Table) distinct(n, limit int, loop func(sets []bitset, from, to int)) []int {
+	parts := parallel(len(t.millis), func(from, to int) []bitset {
+		sets := make([]bitset, n)
 		for i := range sets {
-			sets[i] = index.NewBits(limit)
+			sets[i] = make(bitset, limit/64+1)
 		}
 		loop(sets, from, to)
 		return sets
 	})
 	sizes := make([]int, n)
 	for i, set := range parts[0] {
-		for _, part := range parts[1:] {
-			set.Or(part[i])
+		for w, word := range set {
+			for _, part := range parts[1:] {
+				word |= part[i][w]
+			}
+			sizes[i] += bits.OnesCount64(word)
 		}
-		sizes[i] = set.Count()
 	}
 	return sizes
 }
