@@ -29,7 +29,7 @@ const (
 // ServePostgres serves clients of PostgreSQL until Shutdown. They sign in with a read key as the password. The database is the
 // name of the project, and any other name stands for the default one.
 func (s *Server) ServePostgres(ln net.Listener) error {
-	door, err := postgres.New(postgres.Options{TLS: s.opts.TLS, Now: s.opts.Now, SignIn: s.openDatabase})
+	door, err := postgres.New(postgres.Options{TLS: s.opts.TLS, Now: s.opts.Now, SignIn: s.openDatabase, Logger: s.log})
 	if err != nil {
 		return errors.Join(err, ln.Close())
 	}

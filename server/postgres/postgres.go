@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -47,7 +48,10 @@ type Options struct {
 	TLS *tls.Config // nil: connections are not encrypted
 	// SignIn returns the database for a password, or an error for the client.
 	SignIn func(database, user, password string, from netip.Addr) (Database, error)
-	Now    func() time.Time
+	Logger *slog.Logger // default: discard
+	// SignInTimeout is how long a client has to sign in. Default: 10 s.
+	SignInTimeout time.Duration
+	Now           func() time.Time
 }
 
 // Server serves clients of PostgreSQL.
@@ -106,8 +110,49 @@ func New(opts Options) (*Server, error) {
 // Serve serves the connections of ln until Shutdown.
 func (s *Server) Serve(ln net.Listener) error {
 	go func() { _, _ = parse("select 1") }() // the first client need not wait until the parser is compiled
-	return s.wire.Serve(ln)
+	return s.wire.Serve(signInListener{ln, cmp.Or(s.opts.SignInTimeout, 10*time.Second), cmp.Or(s.opts.Logger, slog.New(slog.DiscardHandler))})
 }
+
+// signInListener closes connections that do not sign in, so that strangers cannot keep all of them.
+type signInListener struct {
+	net.Listener
+	timeout time.Duration
+	log     *slog.Logger
+}
+
+func (l signInListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err //nolint:wrapcheck // the caller looks for net.ErrClosed
+	}
+	_ = conn.SetReadDeadline(time.Now().Add(l.timeout)) // fails only if it is closed
+	return clientConn{conn, l.log}, nil
+}
+
+type clientConn struct {
+	net.Conn
+	log *slog.Logger
+}
+
+// Close also stops a panic, so that it ends one connection instead of the server. The library starts the goroutine of a
+// connection itself, and this is the only function of ours that it defers there.
+func (c clientConn) Close() error {
+	if p := recover(); p != nil {
+		// The library's reader panics on a negative length, which is the client's mistake.
+		if stack := string(debug.Stack()); !strings.Contains(stack, "buffer.(*Reader).GetBytes") {
+			c.log.Error("a connection of a PostgreSQL client panicked", "panic", fmt.Sprint(p), "stack", stack)
+		}
+	}
+	return c.Conn.Close() //nolint:wrapcheck // as net.Conn does
+}
+
+// clientAddr leads signIn to the connection, of which the library passes on only the address.
+type clientAddr struct {
+	net.Addr
+	conn net.Conn
+}
+
+func (c clientConn) RemoteAddr() net.Addr { return clientAddr{c.Conn.RemoteAddr(), c.Conn} }
 
 // Shutdown cancels running statements and closes all connections.
 func (s *Server) Shutdown(ctx context.Context) error {
@@ -130,7 +175,8 @@ func (s *Server) authenticate(ctx context.Context, w *buffer.Writer, r *buffer.R
 
 func (s *Server) signIn(ctx context.Context, database, user, password string) (context.Context, bool, error) {
 	var from netip.Addr
-	if tcp, ok := wire.RemoteAddress(ctx).(*net.TCPAddr); ok {
+	client := wire.RemoteAddress(ctx).(clientAddr)
+	if tcp, ok := client.Addr.(*net.TCPAddr); ok {
 		from = tcp.AddrPort().Addr().Unmap()
 	}
 	database = cmp.Or(database, user)
@@ -138,6 +184,7 @@ func (s *Server) signIn(ctx context.Context, database, user, password string) (c
 	if err != nil {
 		return ctx, false, failure(codes.InvalidPassword, "%s", err)
 	}
+	_ = client.conn.SetReadDeadline(time.Time{}) // pools keep idle connections
 	c := &session{db: db, database: database, user: user, status: types.ServerIdle, settings: map[string]string{}}
 	s.mu.Lock()
 	s.last++
