@@ -12,6 +12,8 @@ import (
 const (
 	// containerShare of a container's memory is the limit from which on Go collects garbage more often.
 	containerShare = 0.9
+	// outsideHeapBytes of a small container stay free for what Go does not count: the program, sockets, and SQLite.
+	outsideHeapBytes = 192 << 20
 	// memoryFactor times --memory is that limit without a container: request bodies, queries and garbage
 	// need memory, too.
 	memoryFactor = 4
@@ -22,7 +24,7 @@ const (
 // memoryLimit returns the soft memory limit for the Go runtime, in bytes.
 func memoryLimit(memory int64) int64 {
 	if group, ok := containerMemory("/proc/self/cgroup", "/sys/fs/cgroup"); ok {
-		return int64(containerShare * float64(group))
+		return min(int64(containerShare*float64(group)), max(group-outsideHeapBytes, group/2))
 	}
 	return memoryFactor*memory + 256<<20
 }

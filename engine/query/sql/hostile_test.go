@@ -2,6 +2,7 @@ package sql_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -131,4 +132,29 @@ func TestMemoryIsFreedAfterTooMuch(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Less(t, status()-before, 10*64<<10)
+}
+
+func TestTheSizeOfAResultHasALimit(t *testing.T) {
+	e := sql.New(shop(t), sql.Limits{Rows: 100_000, ResultBytes: 100_000, Bytes: 1 << 20, SQLiteBytes: 64 << 20})
+	for _, columns := range []string{"printf('%.1000c', char(1))", strings.Repeat("i, ", 100) + "i"} {
+		result, err := e.Run(t.Context(), "with recursive n(i) as (select 1 union all select i + 1 from n) select "+columns+" from n", "")
+		require.NoError(t, err)
+		require.True(t, result.Cut)
+		b, err := json.Marshal(result)
+		require.NoError(t, err)
+		require.Less(t, len(b), 120_000)
+	}
+	wide := "select " + strings.Repeat("zeroblob(1000000), ", 10) + "1"
+	require.ErrorContains(t, e.Stream(t.Context(), sql.Statement{Text: wide}, func([]any) error { return nil }), "too large")
+}
+
+func TestStatementsShareTheMemoryOfASmallServer(t *testing.T) {
+	e := sql.New(shop(t), sql.Limits{Rows: 10, ResultBytes: 1 << 20, Bytes: 1 << 20, SQLiteBytes: 100 << 20})
+	large := func([]any) error {
+		_, err := e.Run(t.Context(), "select length(zeroblob(9000000) || 'a'), length(zeroblob(9000001) || 'b')", "")
+		return err
+	}
+	require.NoError(t, large(nil))
+	var tooMuch *sql.LimitError
+	require.ErrorAs(t, e.Stream(t.Context(), sql.Statement{Text: "select 1"}, large), &tooMuch)
 }

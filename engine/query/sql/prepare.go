@@ -112,7 +112,7 @@ var errNotSelect = &Error{
 func (e *Engine) compile(
 	ctx context.Context, c *catalog, text *edited, more func(*sqlite3.Conn) error,
 ) (*prepared, error) {
-	db, err := sqlite3.OpenContext(sqlite3.WithMaxMemory(ctx, int64(e.limits.SQLiteBytes)), ":memory:")
+	db, err := sqlite3.OpenContext(sqlite3.WithMaxMemory(ctx, int64(e.sqliteBytes())), ":memory:")
 	if err != nil {
 		return nil, fmt.Errorf("open SQLite: %w", err)
 	}

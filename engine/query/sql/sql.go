@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	sqlite3 "github.com/ncruces/go-sqlite3"
 
@@ -30,7 +31,7 @@ type Store interface {
 // Limits bound one statement. DefaultLimits replace the zero value.
 type Limits struct {
 	Rows        int // of the result
-	ResultBytes int // of the texts in the result
+	ResultBytes int // of the values in the result
 	Bytes       int // memory for indexes and decoded columns
 	SQLiteBytes int // memory for sorting, grouping and intermediate results
 }
@@ -39,8 +40,9 @@ type Limits struct {
 // that the Go runtime is allowed to use.
 func DefaultLimits() Limits {
 	const least, most, part = 64 << 20, 512 << 20, 4
+	const copies = 5 // of a result, until it is sent
 	memory := int(min(max(debug.SetMemoryLimit(-1)/part, least), most))
-	return Limits{Rows: 100_000, ResultBytes: 64 << 20, Bytes: memory, SQLiteBytes: memory}
+	return Limits{Rows: 100_000, ResultBytes: min(64<<20, memory/copies), Bytes: memory, SQLiteBytes: memory}
 }
 
 // Engine runs SQL on a store. It is safe for concurrent use.
@@ -58,6 +60,23 @@ func New(store Store, limits Limits) *Engine {
 		limits = DefaultLimits()
 	}
 	return &Engine{store: store, limits: limits, running: map[*statement]struct{}{}}
+}
+
+// On a small server, a statement gets only crowdedBytes of SQLite's memory while another one runs. That memory is outside of
+// Go's heap, so no garbage collection makes room for it.
+const (
+	smallServerBytes = 128 << 20 // of Limits.SQLiteBytes
+	crowdedBytes     = 16 << 20
+)
+
+// sqliteBytes returns the memory for a statement that has begun to run.
+func (e *Engine) sqliteBytes() int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if len(e.running) > 1 && e.limits.SQLiteBytes < smallServerBytes {
+		return min(e.limits.SQLiteBytes, crowdedBytes)
+	}
+	return e.limits.SQLiteBytes
 }
 
 // LimitError is returned for a statement that needs too much memory.
@@ -136,8 +155,12 @@ func (e *Engine) Stream(ctx context.Context, s Statement, use func(row []any) er
 	_, _, err := e.run(ctx, s, func(p *prepared) error {
 		row := make([]any, p.statement.ColumnCount())
 		for p.statement.Step() {
+			size := 0
 			for i := range row {
 				row[i] = valueOf(p.statement, i)
+				if size += resultBytes(row[i]); size > max(e.limits.ResultBytes, maxValueBytes) {
+					return errLargeRow
+				}
 			}
 			if err := use(row); err != nil {
 				return err
@@ -231,11 +254,13 @@ func (e *Engine) read(ctx context.Context, p *prepared) (*Result, error) {
 				"the result has more than %d rows, which is the limit; add WHERE, GROUP BY or LIMIT", len(result.Rows)))
 			return result, nil
 		}
+		before := size
 		row := make([]any, len(result.Columns))
 		for i := range row {
 			row[i] = jsonValue(valueOf(s, i))
-			if text, ok := row[i].(string); ok {
-				size += len(text)
+			size += resultBytes(row[i])
+			if size-before > max(e.limits.ResultBytes, maxValueBytes) {
+				return nil, errLargeRow
 			}
 		}
 		result.Rows = append(result.Rows, row)
@@ -244,6 +269,26 @@ func (e *Engine) read(ctx context.Context, p *prepared) (*Result, error) {
 		return nil, p.failure(ctx, err)
 	}
 	return result, nil
+}
+
+var errLargeRow = &LimitError{"a row of the result is too large; select fewer or shorter values"}
+
+// resultBytes estimates the size of a value in a response.
+func resultBytes(value any) int {
+	const overhead, escape = 8, len(`\u0000`) - 1
+	size := overhead
+	switch v := value.(type) {
+	case []byte:
+		size += hex.EncodedLen(len(v))
+	case string:
+		size += len(v)
+		for _, c := range v {
+			if c < ' ' || c == utf8.RuneError || c == '<' || c == '>' || c == '&' {
+				size += escape
+			}
+		}
+	}
+	return size
 }
 
 func valueOf(s *sqlite3.Stmt, column int) any {
