@@ -25,6 +25,8 @@ type backupFile struct {
 	Name  string `json:"name"`
 	Bytes int64  `json:"bytes"`  // valid size; an identity file can be longer
 	SHA   string `json:"sha256"` // of these bytes, in hexadecimal
+	// Offloaded is set only in snapshots, see SnapshotFile.
+	Offloaded bool `json:"offloaded,omitempty"`
 }
 
 // BackupReport is the result of Backup or Restore.

@@ -171,7 +171,7 @@ func (f *file) personsOf(d *dayRows) error {
 // days describes a file for the compaction policy, without persons.
 func (f *file) days() *compactionFile {
 	f.shape.once.Do(func() {
-		f.shape.compactionFile = compactionFile{Level: f.meta.Level, Bytes: f.meta.Bytes}
+		f.shape.compactionFile = compactionFile{Level: f.meta.Level, Bytes: f.meta.weight()}
 		f.r.Days(func(day int32, sections []segment.Section) {
 			rows := 0
 			for i := range sections {
@@ -221,10 +221,17 @@ func overlapping(files []*file, n int) (picked []*file, err error) {
 }
 
 // merge replaces picked by files of whole days, or of parts of large days.
-func (db *DB) merge(ctx context.Context, picked []*file) error {
+func (db *DB) merge(ctx context.Context, picked []*file) (err error) {
 	m := db.newMerging(picked)
 	db.compactions.current.Store(m)
-	defer db.compactions.current.Store(nil)
+	defer func() {
+		if err != nil {
+			failed, _ := db.Merging()
+			failed.Err = err
+			db.compactions.failed.Store(&failed)
+		}
+		db.compactions.current.Store(nil)
+	}()
 	defer m.held.releaseBefore(math.MaxInt32)
 	added, err := m.write(ctx)
 	if err != nil {
@@ -268,13 +275,17 @@ type merging struct {
 	done   atomic.Int64 // and how much of it is in completed files
 }
 
-// Merge describes a running merge.
+// Merge describes a merge.
 type Merge struct {
 	Files       int   // number of input files
 	Bytes, Done int64 // size of the input, and how much of it is done
 	First, Last int32 // days
 	Began       time.Time
+	Err         error // why it failed
 }
+
+// FailedMerge returns the last merge that failed or was canceled since the start, or nil.
+func (db *DB) FailedMerge() *Merge { return db.compactions.failed.Load() }
 
 // Merging returns the running merge, and false if there is none.
 func (db *DB) Merging() (w Merge, running bool) {
@@ -327,7 +338,8 @@ func (m *merging) write(ctx context.Context) (added []*file, err error) {
 		var files []*file
 		rows := 0
 		bytes := int64(0)
-		share := 0.0 // share is the part of bytes that belongs to the selected rows
+		weight := 0.0 // of the selected rows
+		share := 0.0  // share is the part of bytes that belongs to the selected rows
 		for _, f := range m.picked {
 			if f.meta.MaxDay < g.Min || g.Max < f.meta.MinDay {
 				continue
@@ -337,13 +349,14 @@ func (m *merging) write(ctx context.Context) (added []*file, err error) {
 			for _, d := range f.days().Days {
 				if g.Min <= d.Day && d.Day <= g.Max {
 					rows += d.Rows
+					weight += float64(f.meta.weight()) * float64(d.Rows) / float64(max(f.meta.Rows, 1))
 					share += float64(f.meta.Bytes) * float64(d.Rows) / float64(max(f.meta.Rows, 1))
 				}
 			}
 		}
 		pieces, atMost := []piece{{}}, limits.Rows
-		if share > float64(limits.Bytes) { // large events
-			atMost = min(atMost, int(float64(rows)*float64(limits.Bytes)/share)+1)
+		if weight > float64(limits.Bytes) { // large events
+			atMost = min(atMost, int(float64(rows)*float64(limits.Bytes)/weight)+1)
 		}
 		if rows > atMost && g.Min == g.Max {
 			if pieces, err = m.pieces(files, g.Min, rows, atMost); err != nil {

@@ -43,7 +43,7 @@ const (
 // compactionFile is a segment. Files are sorted by arrival, oldest first, with level 0 last.
 type compactionFile struct {
 	Level int
-	Bytes int64
+	Bytes int64     // see fileMeta.weight
 	Days  []dayRows // ascending
 }
 
@@ -403,11 +403,13 @@ type compactionGroup struct{ Min, Max int32 }
 func groupForCompaction(files []compactionFile, picked []int, l compactionLimits) []compactionGroup {
 	type place struct {
 		rows   int
+		bytes  int64
 		oldest int // of the picked files with the day
 		floor  int // newest older file with the day that stays, or -1
 	}
 	days := map[int32]place{}
 	for n, i := range picked {
+		total := max(files[i].rows(), 1)
 		for _, d := range files[i].Days {
 			at, seen := days[d.Day]
 			if !seen {
@@ -419,6 +421,7 @@ func groupForCompaction(files []compactionFile, picked []int, l compactionLimits
 				}
 			}
 			at.rows += d.Rows
+			at.bytes += share(files[i].Bytes, d.Rows, total)
 			days[d.Day] = at
 		}
 	}
@@ -427,9 +430,10 @@ func groupForCompaction(files []compactionFile, picked []int, l compactionLimits
 	for _, d := range slices.Sorted(maps.Keys(days)) {
 		at := days[d]
 		oldest, floor := min(open.oldest, at.oldest), max(open.floor, at.floor)
-		if len(groups) > 0 && open.rows+at.rows <= l.small() && oldest > floor {
+		fits := open.rows+at.rows <= l.small() && open.bytes+at.bytes <= l.Bytes
+		if len(groups) > 0 && fits && oldest > floor {
 			groups[len(groups)-1].Max = d
-			open = place{open.rows + at.rows, oldest, floor}
+			open = place{open.rows + at.rows, open.bytes + at.bytes, oldest, floor}
 			continue
 		}
 		groups = append(groups, compactionGroup{d, d})

@@ -196,7 +196,8 @@ type compactions struct {
 	due     chan bool // requests due merges; true if the store is idle
 	running atomic.Bool
 	current atomic.Pointer[merging]
-	purged  purgeState // guarded by mu
+	failed  atomic.Pointer[Merge] // the last one that failed
+	purged  purgeState            // guarded by mu
 }
 
 // lifetime ends the background work.
@@ -221,6 +222,8 @@ type state struct {
 	idKey       idKey // key of the hashes in filters and memtables
 	// swaps counts how often the state was replaced since the store was opened.
 	swaps uint64
+	// reshaped counts the deletions that change what existing views read, see ErrDisturbed.
+	reshaped atomic.Uint64
 }
 
 func (db *DB) state() *state { return db.content.Load() }
@@ -251,6 +254,7 @@ func Open(dir string, opts Options) (*DB, error) {
 	db.content.Store(&state{docs: NewDocumentStore()})
 	db.mem.room.L = &db.mem
 	db.offloading.round = make(chan struct{}, 1)
+	db.offloading.received = map[string]string{}
 	db.recent.max = min(maxRecentBytes, opts.MemoryBytes/8)
 	db.cache = segment.NewCache(opts.MemoryBytes / 2)
 	db.cold = objstore.NewOffloader(db.fs, dir, db.log, opts.Cold)
@@ -265,7 +269,7 @@ func Open(dir string, opts Options) (*DB, error) {
 		if db.lock != nil {
 			_ = db.lock.Close()
 		}
-		if isDamage(err) {
+		if isDamage(err) || db.lock != nil && errors.Is(err, fs.ErrNotExist) { // a file of the manifest is missing
 			err = fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
 		return nil, fmt.Errorf("open store %s: %w", dir, err)

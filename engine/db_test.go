@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"spoor/engine"
+	"spoor/engine/erasure"
 	"spoor/engine/event"
 	"spoor/segment"
 )
@@ -156,6 +158,15 @@ func TestAMergeTellsWhatItReadsAndHowFarItIs(t *testing.T) {
 	}
 	_, running := db.Merging()
 	require.False(t, running)
+	require.Nil(t, db.FailedMerge())
+	interrupted, interrupt := context.WithCancel(context.Background())
+	defer interrupt()
+	require.Error(t, db.Compact(watching{interrupted, func() {
+		if _, running := db.Merging(); running {
+			interrupt()
+		}
+	}}))
+	require.ErrorIs(t, db.FailedMerge().Err, context.Canceled)
 	var seen []engine.Merge
 	require.NoError(t, db.Compact(watching{context.Background(), func() {
 		if m, running := db.Merging(); running {
@@ -177,4 +188,43 @@ func TestAMergeTellsWhatItReadsAndHowFarItIs(t *testing.T) {
 	require.Positive(t, further, "a merge of several pieces tells more than once")
 	_, running = db.Merging()
 	require.False(t, running)
+}
+
+// A merge has the texts of each new file in memory several times, however well they compress.
+func TestMergesOfLongTextsStaySmall(t *testing.T) {
+	const events, textBytes, limit = 200, 50_000, 4 << 20
+	for _, days := range []int{1, 10} {
+		db := openStore(t, t.TempDir(), engine.Options{ManualCompaction: true, MemoryBytes: 32 << 20})
+		l := newLoader(t, db)
+		for i := range events {
+			l.apply(fmt.Appendf(nil, `{"eventId":"e%d","userId":"u%[1]d","eventName":"a","timestamp":"2026-05-%02dT10:00:00Z","properties":{"trace":"%[1]d%[3]s"}}`+"\n",
+				i, 1+i%days, strings.Repeat("x", textBytes)))
+		}
+		require.NoError(t, db.Compact(t.Context()))
+		v, err := db.View()
+		require.NoError(t, err)
+		rows := 0
+		for _, r := range v.Segments {
+			require.LessOrEqual(t, r.Rows()*textBytes, limit+textBytes, "%d days", days)
+			rows += r.Rows()
+		}
+		v.Release()
+		require.Equal(t, events, rows)
+	}
+}
+
+func TestReplicasAreEqualWhetherOrNotAnonymisedFieldsHaveLeftTheirFiles(t *testing.T) {
+	db := openStore(t, t.TempDir(), engine.Options{ManualCompaction: true})
+	newLoader(t, db).apply([]byte(`{"eventId":"1","userId":"ann","eventName":"a","properties":{"city":"Bonn","age":30,"n":1}}
+{"eventId":"2","userId":"bob","eventName":"a","properties":{"city":"Kiel","age":40,"n":2}}
+`))
+	entry, err := engine.EraseEntry(&erasure.Request{ID: "r", Kind: erasure.Anonymise, User: "ann", Fields: []string{"properties.city", "properties.age"}})
+	require.NoError(t, err)
+	require.True(t, db.Apply(db.AppliedIndex()+1, entry).Erasure.Known)
+	before, err := db.StateHash(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, db.Compact(t.Context()))
+	after, err := db.StateHash(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, before, after)
 }

@@ -81,6 +81,9 @@ func (db *DB) applyErase(index uint64, body []byte) (Result, error) {
 	db.mem.Lock() // so that a view sees stored and deleted data of the same moment
 	defer db.mem.Unlock()
 	db.closeBefore(index, r.Kind == erasure.Events || r.Kind == erasure.Unlink || len(r.Fields) > 0)
+	if r.Kind == erasure.Field || r.Kind == erasure.Unlink {
+		db.state().reshaped.Add(1)
+	}
 	var e person.Erasure
 	if mode := modes[r.Kind]; mode != 0 {
 		e = db.erasePerson(index, r.User, mode)
@@ -421,14 +424,8 @@ func (db *DB) purge(ctx context.Context, l *state, set *erasure.Set, wait bool) 
 	if wait {
 		away = db.fetchDue(ctx, l, set)
 	}
-	for {
-		done, err := db.purgeOne(ctx, l, set)
-		if err != nil {
-			return fmt.Errorf("erase: %w", err)
-		}
-		if done {
-			break
-		}
+	if err := db.purgeLocal(ctx, l, set); err != nil {
+		return err
 	}
 	if set == nil {
 		return nil
@@ -491,6 +488,19 @@ func (db *DB) purge(ctx context.Context, l *state, set *erasure.Set, wait bool) 
 		db.opts.OnErased(set.Last())
 	}
 	return nil
+}
+
+// purgeLocal rewrites the local files that contain data deleted by the set.
+func (db *DB) purgeLocal(ctx context.Context, l *state, set *erasure.Set) error {
+	for {
+		done, err := db.purgeOne(ctx, l, set)
+		if err != nil {
+			return fmt.Errorf("erase: %w", err)
+		}
+		if done {
+			return nil
+		}
+	}
 }
 
 // purgeOne rewrites one file. done is true if no file contains data deleted by the set.

@@ -90,12 +90,18 @@ type fileMeta struct {
 	MaxDay int32  `json:"maxDay"`
 	First  uint64 `json:"first"` // log indexes of the oldest and newest batch
 	Last   uint64 `json:"last"`
+	// LongTexts is the uncompressed size of the long texts in the column that has the most.
+	LongTexts int64 `json:"longTexts,omitempty"`
 	// Erased is the log index of the last deletion applied to the file's bytes.
 	Erased uint64 `json:"erased,omitempty"`
 	// Cold is the SHA-256 of an offloaded segment in hexadecimal, of which a placeholder is here,
 	// or "" for a local segment.
 	Cold string `json:"cold,omitempty"`
 }
+
+// weight is the size with which a file counts towards the limit of a merge. Long texts count uncompressed and twice, because
+// a merge has several copies of a column in memory.
+func (fm *fileMeta) weight() int64 { return max(fm.Bytes, 2*fm.LongTexts) }
 
 // local returns the name of the local file.
 func (fm *fileMeta) local() string {
@@ -231,8 +237,8 @@ func (db *DB) writeFile(inputs []rowSource, view *person.GraphSnapshot, level in
 		return nil, fmt.Errorf("write segment %s: %w", name, err)
 	}
 	buf := bufio.NewWriterSize(h, writeBytes)
-	size, rows, err := buildSegment(buf, inputs, db.state().identity, view, meta)
-	if err == nil && rows == 0 {
+	built, err := buildSegment(buf, inputs, db.state().identity, view, meta)
+	if err == nil && built.rows == 0 {
 		_ = h.Close()
 		return nil, db.fs.Remove(tmp)
 	}
@@ -257,7 +263,7 @@ func (db *DB) writeFile(inputs []rowSource, view *person.GraphSnapshot, level in
 		_ = db.fs.Remove(tmp)
 		return nil, fmt.Errorf("write segment %s: %w", name, err)
 	}
-	fm := fileMeta{Name: name, Level: level, Bytes: size, First: meta.FirstIndex, Last: meta.LastIndex, Erased: erased}
+	fm := fileMeta{Name: name, Level: level, Bytes: built.bytes, LongTexts: built.longTexts, First: meta.FirstIndex, Last: meta.LastIndex, Erased: erased}
 	return db.openWritten(fm)
 }
 

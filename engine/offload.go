@@ -37,6 +37,9 @@ type offloadState struct {
 
 	mu   sync.Mutex
 	last OffloadStatus // Round, Error and FailedRounds
+	// received has the names of segments that a state transfer has offloaded and no manifest names yet, by checksum.
+	received  map[string]string
+	abandoned atomic.Bool // whether some of those were given up since the last sweep
 }
 
 // OffloadStatus describes the segments in object storage.
@@ -116,7 +119,8 @@ func (db *DB) offloader() {
 }
 
 // Offload does what is due at a time: it downloads offloaded segments with deleted data, uploads
-// old segments, and removes unused objects. The next call repeats what failed.
+// old segments, brings back those that are to be local again, and removes unused objects.
+// The next call repeats what failed.
 func (db *DB) Offload(ctx context.Context, now time.Time) error {
 	if !db.cold.Has() {
 		return nil
@@ -128,8 +132,9 @@ func (db *DB) Offload(ctx context.Context, now time.Time) error {
 	defer end()
 	err = db.broken()
 	for _, part := range []func() error{
-		func() error { return db.fetchWaiting(ctx) },
+		func() error { return db.fetchWaiting(ctx, now) },
 		func() error { return db.offloadOld(ctx, now) },
+		func() error { return db.fetchRecent(ctx, now) },
 		func() error { return db.sweepObjects(ctx) },
 	} {
 		if err == nil || !errors.Is(err, objstore.ErrUnavailable) && ctx.Err() == nil && db.broken() == nil {
@@ -270,20 +275,24 @@ func (db *DB) offloadFile(ctx context.Context, l *state, f *file) error {
 	if err != nil {
 		return err
 	}
-	if err := db.nameObjects(); err != nil {
-		return err
-	}
-	name := db.newName(segmentSuffix)
-	db.offloading.swept = false // a failure after this leaves an object behind
-	if err := db.cold.Put(ctx, db.objectKey(name), f.f, f.meta.Bytes, sum); err != nil {
-		return fmt.Errorf("%w: %w", errPut, err)
-	}
-	next := fileMeta{Name: name, Cold: sum}
-	if err := objstore.WritePlaceholder(db.fs, db.pathOf(next.local()), f.f, f.meta.Bytes,
-		f.r.Directory()); err != nil {
+	next, err := db.upload(ctx, f.f, f.r, sum)
+	if err != nil {
 		return err
 	}
 	return db.swap(l, f, next, sums)
+}
+
+// upload stores a segment under a new name, and writes its placeholder. The caller has begun a round.
+func (db *DB) upload(ctx context.Context, content io.ReaderAt, r *segment.Reader, sum string) (fileMeta, error) {
+	if err := db.nameObjects(); err != nil {
+		return fileMeta{}, err
+	}
+	meta := fileMeta{Name: db.newName(segmentSuffix), Cold: sum}
+	db.offloading.swept = false // a failure after this leaves an object behind
+	if err := db.cold.Put(ctx, db.objectKey(meta.Name), content, r.Size(), sum); err != nil {
+		return fileMeta{}, fmt.Errorf("%w: %w", errPut, err)
+	}
+	return meta, objstore.WritePlaceholder(db.fs, db.pathOf(meta.local()), content, r.Size(), r.Directory())
 }
 
 // nameObjects assigns a location for the store's objects, and records it in the manifest before the
@@ -353,17 +362,68 @@ func (db *DB) fetch(ctx context.Context, l *state, f *file) error {
 	return db.swap(l, f, fileMeta{Name: name}, nil)
 }
 
-// fetchWaiting applies deletions to offloaded segments after all others.
-func (db *DB) fetchWaiting(ctx context.Context) error {
+// fetchReserveBytes is the disk space that segments which come back leave for new events.
+const fetchReserveBytes = 1 << 30
+
+// fetchRecent downloads the segments that are to be local again, because the retention's Local has grown.
+func (db *DB) fetchRecent(ctx context.Context, now time.Time) error {
 	l := db.state()
-	set := l.erasures.Load()
+	rules, _, err := db.Retention()
+	if err != nil {
+		return err
+	}
+	// One day more than offloadOld, so that a clock which goes back over midnight moves nothing.
+	first := segment.Day(now.UnixMicro()) - int32(rules.Local) + 1
+	v := db.files.acquire()
+	defer v.release()
+	for _, f := range slices.Backward(v.files) {
+		if db.offloading.wanted.Load() > 0 || db.state() != l {
+			break // continue in the next round
+		}
+		if !f.isCold() || rules.Local != 0 && f.meta.MaxDay < first {
+			continue
+		}
+		if free, err := db.fs.FreeBytes(db.dir); err == nil && free < uint64(f.meta.Bytes)+fetchReserveBytes {
+			return fmt.Errorf("bring back %s: the disk has only %d MiB free; add space, or keep fewer days with spoor retention set --local",
+				dayText(f.meta.MaxDay), free>>20)
+		}
+		if err := db.fetch(ctx, l, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReachOffloaded returns an error if this node or another one may have offloaded segments, and object storage does not respond.
+// Ask before proposing an unlink: every node reads the user's events to apply it, and the log waits for that.
+func (db *DB) ReachOffloaded(ctx context.Context) error {
+	rules, _, err := db.Retention()
+	mayOffload := rules.Local > 0 && db.cold.Has()
+	if err != nil || !mayOffload && len(db.files.cold()) == 0 {
+		return err
+	}
+	return db.cold.Reach(ctx)
+}
+
+// ObjectPrefix returns the prefix of this store's objects, or "" if it has never offloaded a segment.
+func (db *DB) ObjectPrefix() string { return db.objectKey("") }
+
+// fetchWaiting applies deletions to offloaded segments after all others. Each goes back before the next one is downloaded: one
+// person can have events in all of them.
+func (db *DB) fetchWaiting(ctx context.Context, now time.Time) error {
 	db.compactions.mu.Lock()
-	waits := set != nil && db.compactions.purged.here == set
+	l, set := db.state(), db.compactions.purged.here // not the newest set: there may always be a newer one
 	db.compactions.mu.Unlock()
-	if !waits {
+	if set == nil {
 		return nil
 	}
-	if err := db.fetchAll(ctx, l, set); err != nil {
+	if err := db.fetchAll(ctx, l, set, func() error {
+		if err := db.purgeLocal(ctx, l, set); err != nil {
+			return err
+		}
+		_ = db.offloadOld(ctx, now) // it must not delay deletions; the round tries again and reports the error
+		return nil
+	}); err != nil {
 		return err
 	}
 	return db.purge(ctx, l, set, false)
@@ -376,12 +436,12 @@ func (db *DB) fetchDue(ctx context.Context, l *state, set *erasure.Set) error {
 		return err
 	}
 	defer end()
-	return db.fetchAll(ctx, l, set)
+	return db.fetchAll(ctx, l, set, func() error { return nil })
 }
 
 // fetchAll downloads the offloaded segments that contain deleted data. Those that are completely
-// expired are removed without a download.
-func (db *DB) fetchAll(ctx context.Context, l *state, set *erasure.Set) error {
+// expired are removed without a download. fetched is called after each download.
+func (db *DB) fetchAll(ctx context.Context, l *state, set *erasure.Set, fetched func() error) error {
 	v := db.files.acquire()
 	defer v.release()
 	for _, f := range v.files {
@@ -398,7 +458,9 @@ func (db *DB) fetchAll(ctx context.Context, l *state, set *erasure.Set) error {
 		case all:
 			err = db.letGo(f)
 		default:
-			err = db.fetch(ctx, l, f)
+			if err = db.fetch(ctx, l, f); err == nil {
+				err = fetched()
+			}
 		}
 		if err != nil {
 			return err
@@ -423,6 +485,9 @@ func (db *DB) letGo(f *file) error {
 // sweepObjects removes objects that no manifest names and nobody reads.
 func (db *DB) sweepObjects(ctx context.Context) error {
 	closed := db.cold.Closed()
+	if db.offloading.abandoned.Swap(false) {
+		db.offloading.swept = false
+	}
 	db.saved.mu.Lock()
 	// after a failed commit it is unknown which manifest is on disk
 	key, unsure := db.saved.offloadKey, len(db.saved.strays) > 0
@@ -430,7 +495,11 @@ func (db *DB) sweepObjects(ctx context.Context) error {
 	if key == "" || unsure || db.broken() != nil || db.offloading.swept && db.offloading.closed == closed {
 		return nil
 	}
+	received := db.receivedNames() // first: Swap moves them from here to the files
 	needed := db.files.cold()
+	for _, name := range received {
+		needed[path.Join(key, name)] = true
+	}
 	var extra []string
 	if err := db.cold.List(ctx, key+"/", func(key string, _ int64) error {
 		if !needed[key] {

@@ -200,7 +200,7 @@ func hashAtPoint(t testing.TB, db *DB) []string {
 	t.Helper()
 	v, err := db.View()
 	require.NoError(t, err)
-	p := &HashPoint{db: db, view: v, live: db.state(), set: v.erased.set}
+	p := db.hashPoint(v, 0)
 	defer p.Release()
 	s, err := p.Sum(context.Background(), nil)
 	require.NoError(t, err)
@@ -451,7 +451,7 @@ func TestWhileTheObjectStoreIsAwayOldDaysAreAnErrorInTimeAndAllElseGoesOn(t *tes
 		require.NotEmpty(t, db.OffloadStatus().Away)
 		point, err := db.View()
 		require.NoError(t, err)
-		p := &HashPoint{db: db, view: point, live: db.state(), set: point.erased.set}
+		p := db.hashPoint(point, 0)
 		_, err = p.Sum(ctx, nil)
 		require.ErrorIs(t, err, objstore.ErrUnavailable, "no damage: the replica is not replaced")
 		p.Release()
@@ -676,5 +676,116 @@ func TestDaysGoWhileEventsComeAndAreAskedForAndErased(t *testing.T) {
 	close(ended)
 	asking.Wait()
 	equalStores(t, ref, db)
+	require.NoError(t, db.Close())
+}
+
+func TestOldDaysComeBackWhenMoreDaysAreToBeLocal(t *testing.T) {
+	far := newObjects()
+	db, _, now := oldStore(t, vfs.NewMem(), Options{FlushRows: 60, smallFileRows: 10, Cold: coldOptions(far)})
+	want := hashOf(t, db).Days
+	offloadedWith := func(local int) int {
+		entry, err := RetentionEntry(&erasure.Retention{Dedupe: 3, Local: local}, now)
+		require.NoError(t, err)
+		db.Apply(db.AppliedIndex()+1, entry)
+		require.NoError(t, db.Offload(t.Context(), now))
+		require.Equal(t, want, hashOf(t, db).Days)
+		require.Len(t, far.of, coldFiles(db))
+		return coldFiles(db)
+	}
+	all, some := offloadedWith(4), offloadedWith(15)
+	require.Less(t, some, all)
+	require.Positive(t, some)
+	require.Zero(t, offloadedWith(0))
+	require.Equal(t, all, offloadedWith(4))
+	require.NoError(t, db.Close())
+}
+
+func TestANewFollowerPassesOldDaysOnToTheObjectStore(t *testing.T) {
+	ctx, far, disk := t.Context(), newObjects(), vfs.NewMem()
+	options := Options{FlushRows: 60, smallFileRows: 10, Cold: coldOptions(far)}
+	leader, _, now := oldStore(t, vfs.NewMem(), options)
+	require.NoError(t, leader.Offload(ctx, now))
+	offloaded := coldFiles(leader)
+	require.Greater(t, offloaded, 1)
+	s, err := leader.Snapshot(ctx)
+	require.NoError(t, err)
+	defer s.Release()
+	db := memStore(t, disk, options)
+	receive := func() *Staged {
+		carry(t, s, disk, "incoming")
+		for _, f := range s.Files {
+			if wanted, _ := db.Offloads(f); wanted {
+				require.NoError(t, db.OffloadReceived(ctx, f, "incoming/"+f.PulledName()))
+				require.NoError(t, disk.Remove("incoming/"+f.PulledName()))
+				require.NoError(t, db.Offload(ctx, now)) // must not remove the new object
+			}
+		}
+		staged, err := db.Stage(ctx, s.Manifest, "incoming")
+		require.NoError(t, err)
+		return staged
+	}
+	receive().Discard(db)
+	db.ForgetReceived()
+	require.NoError(t, db.Offload(ctx, now))
+	require.Len(t, far.of, offloaded, "a transfer that was given up leaves nothing")
+
+	require.NoError(t, db.Swap(receive()))
+	db.ForgetReceived()
+	require.NoError(t, db.Close())
+	db = memStore(t, disk, options)
+	require.Equal(t, offloaded, coldFiles(db))
+	require.NoError(t, db.Offload(ctx, now))
+	require.Len(t, far.of, 2*offloaded)
+	equalStores(t, leader, db)
+	require.NoError(t, errors.Join(db.Close(), leader.Close()))
+}
+
+func TestACacheDoesNotHideThatTheObjectStoreIsAway(t *testing.T) {
+	far := newObjects()
+	db, _, now := oldStore(t, vfs.NewMem(), Options{FlushRows: 60, Cold: objstore.OffloadOptions{Store: far}})
+	require.NoError(t, db.Offload(t.Context(), now))
+	want := hashOf(t, db)
+	require.NoError(t, db.ReachOffloaded(t.Context()))
+	far.away = true
+	require.Equal(t, want, hashOf(t, db))
+	require.ErrorIs(t, db.ReachOffloaded(t.Context()), objstore.ErrUnavailable)
+	require.NoError(t, db.Close())
+}
+
+func TestAMissingFileIsDamage(t *testing.T) {
+	disk := vfs.NewMem()
+	db, _, _ := oldStore(t, disk, Options{FlushRows: 60})
+	m, err := readManifest(disk, db.dir)
+	require.NoError(t, errors.Join(err, db.Close()))
+	for _, name := range manifestFiles(m) {
+		require.NoError(t, disk.Rename(db.pathOf(name), db.pathOf("away")))
+		_, err := Open(db.dir, db.opts)
+		require.ErrorIs(t, err, ErrDamaged, name)
+		require.NoError(t, disk.Rename(db.pathOf("away"), db.pathOf(name)))
+	}
+}
+
+func TestADeletionReachesOldDaysOneByOneWhileOthersFollow(t *testing.T) {
+	ctx, far := t.Context(), newObjects()
+	db, _, now := oldStore(t, vfs.NewMem(), Options{FlushRows: 60, smallFileRows: 10, Cold: coldOptions(far)})
+	require.NoError(t, db.Offload(ctx, now))
+	erase := func(r erasure.Request) *erasure.Record {
+		entry, err := EraseEntry(&r)
+		require.NoError(t, err)
+		return db.Apply(db.AppliedIndex()+1, entry).Erasure
+	}
+	first := erase(erasure.Request{ID: "first", Kind: erasure.Field, Fields: []string{"properties.deep"}})
+	require.NoError(t, db.purgeDue(ctx, now, true))
+	require.Greater(t, db.OffloadStatus().Waiting, 2)
+	erase(erasure.Request{ID: "next", Kind: erasure.Person, User: "somebody else"})
+	offloaded := coldFiles(db)
+	fewest := offloaded
+	far.fails = func() bool {
+		fewest = min(fewest, coldFiles(db))
+		return false
+	}
+	require.NoError(t, db.Offload(ctx, now))
+	require.True(t, db.EraseStatus(first).Erased)
+	require.Equal(t, offloaded-1, fewest)
 	require.NoError(t, db.Close())
 }

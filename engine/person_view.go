@@ -62,7 +62,7 @@ func inMemoryOf(parts []*part, x *person.Graph) (*segment.Reader, error) {
 	for i, p := range parts {
 		inputs[i] = newPartSource(p)
 	}
-	if _, _, err := buildSegment(&b, inputs, x, &person.GraphSnapshot{}, segment.Meta{}); err != nil {
+	if _, err := buildSegment(&b, inputs, x, &person.GraphSnapshot{}, segment.Meta{}); err != nil {
 		return nil, err
 	}
 	return segment.Open(bytes.NewReader(b.Bytes()), int64(b.Len()), inMemoryName, nil)

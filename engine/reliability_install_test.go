@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"path"
 	"testing"
@@ -409,4 +410,46 @@ func TestTheSameLogGivesTheSameStateWhateverTheClockSays(t *testing.T) {
 	for _, c := range []struct{ before, between time.Duration }{{0, 0}, {time.Hour, time.Second}, {year, 0}, {2 * year, 5 * time.Minute}} {
 		synctest.Test(t, func(t *testing.T) { run(t, c.before, c.between) })
 	}
+}
+
+func TestLaterDeletionsDoNotChangeTheHashOfAnEntry(t *testing.T) {
+	despite := 0
+	for seed := range uint64(rounds(15, 1000)) {
+		s := newScripter(seed)
+		s.erases = true
+		db := memStore(t, vfs.NewMem(), Options{FlushRows: 60})
+		apply := func() {
+			for i := int(db.AppliedIndex()); i < len(s.entries); i++ {
+				applyEntry(db, s.entries, i)
+			}
+		}
+		for range 6 {
+			var events []testEvent
+			for range 40 {
+				events = append(events, s.event(nil))
+			}
+			s.entries = append(s.entries, logEntry{events: events, received: scriptStart, data: s.encode(events, scriptStart)})
+			apply()
+			want := hashOf(t, db)
+			v, err := db.View()
+			require.NoError(t, err)
+			point := db.hashPoint(v, want.AppliedIndex)
+			for range 2 {
+				s.entries = append(s.entries, s.identify(s.pick("u", s.users), s.pick("a", s.anons)))
+				s.eraseSomething()
+			}
+			apply()
+			if s.rng.IntN(2) == 0 {
+				require.NoError(t, db.Compact(t.Context()))
+			}
+			if got, err := point.Sum(t.Context(), nil); !errors.Is(err, ErrDisturbed) {
+				require.NoError(t, err)
+				require.Equal(t, want, got, "seed %d", seed)
+				despite++
+			}
+			point.Release()
+		}
+		require.NoError(t, db.Close())
+	}
+	require.Greater(t, despite, 30)
 }

@@ -70,6 +70,7 @@ func (r *rowSet) name(name []byte) uint32 {
 type dictionary struct {
 	codes map[string]uint32
 	texts batch.Texts
+	long  int64 // bytes of the texts that assembledRowBytes does not cover
 }
 
 func newDictionary() *dictionary { return &dictionary{codes: map[string]uint32{}} }
@@ -79,6 +80,9 @@ func (d *dictionary) code(text []byte) uint32 {
 	if !ok {
 		c = uint32(d.texts.Append(text)) + 1
 		d.codes[string(text)] = c
+		if len(text) > assembledRowBytes {
+			d.long += int64(len(text))
+		}
 	}
 	return c
 }
@@ -99,29 +103,35 @@ func (s *idSet) setText(row uint32, hash uint64, text []byte) {
 	s.texts = append(s.texts, text...)
 }
 
+// builtSegment describes what buildSegment has written.
+type builtSegment struct {
+	rows             int
+	bytes, longTexts int64 // see fileMeta
+}
+
 // buildSegment writes the rows of the sources, oldest first, as a segment. Persons are as in view.
 func buildSegment(w io.Writer, inputs []rowSource, x *person.Graph, view *person.GraphSnapshot,
 	meta segment.Meta,
-) (size int64, n int, err error) {
+) (builtSegment, error) {
 	a, err := newSegmentBuilder(inputs, x, view)
 	if err != nil || a.n == 0 {
-		return 0, 0, err
+		return builtSegment{}, err
 	}
 	a.w = segment.NewWriter(w, a.layout)
 	for _, fixed := range []segment.NeedKind{
 		segment.NeedReceived, segment.NeedRefs, segment.NeedSources, segment.NeedShapes, segment.NeedIDs,
 	} {
 		if err := a.write(a.w, segment.Need{Of: fixed}); err != nil {
-			return 0, 0, err
+			return builtSegment{}, err
 		}
 	}
 	for _, k := range a.keys {
 		if err := a.column(k, a.holders[k]); err != nil {
-			return 0, 0, err
+			return builtSegment{}, err
 		}
 	}
-	size, err = a.w.Finish(meta)
-	return size, a.n, err
+	size, err := a.w.Finish(meta)
+	return builtSegment{a.n, size, a.longTexts}, err
 }
 
 // inMemory returns the rows of some parts of a memtable as a segment, for queries. Only what they read is sorted.
@@ -163,6 +173,8 @@ type segmentBuilder struct {
 	nums    []float64
 	bigInts []int64
 	has     []bool
+
+	longTexts int64 // see fileMeta
 }
 
 func newSegmentBuilder(inputs []rowSource, x *person.Graph, view *person.GraphSnapshot) (*segmentBuilder, error) {
@@ -283,6 +295,7 @@ func (a *segmentBuilder) column(k columnKey, holders []rowSource) error {
 				return err
 			}
 		}
+		a.longTexts = max(a.longTexts, d.long)
 		a.w.Text(k.path, k.kind, codes, &d.texts)
 	case k.kind == batch.KindBool || k.kind == batch.KindNull:
 		codes := a.noCodes()

@@ -33,6 +33,8 @@ type SnapshotFile struct {
 	Name   string `json:"name"`
 	Bytes  int64  `json:"bytes"`
 	SHA256 string `json:"sha256"` // in hexadecimal
+	// Offloaded says that the sender keeps the segment in object storage. See OffloadReceived.
+	Offloaded bool `json:"offloaded,omitempty"`
 }
 
 // PulledName returns the name of a copy: checksum and suffix, so that it is the same for every
@@ -157,6 +159,7 @@ func (s *Snapshot) describe(ctx context.Context, m *manifest) error {
 				return err
 			}
 			f.Bytes, f.SHA = seg.meta.Bytes, sum
+			f.Offloaded = seg.isCold()
 		} else {
 			r := s.readers[name].(*io.SectionReader)
 			sum, err := sumOf(ctx, r, r.Size())
@@ -223,7 +226,7 @@ func ReadSnapshot(manifest []byte) (files []SnapshotFile, applied uint64, err er
 	}
 	files = make([]SnapshotFile, 0, len(m.Backup))
 	for _, f := range m.Backup {
-		files = append(files, SnapshotFile{Name: f.Name, Bytes: f.Bytes, SHA256: f.SHA})
+		files = append(files, SnapshotFile{Name: f.Name, Bytes: f.Bytes, SHA256: f.SHA, Offloaded: f.Offloaded})
 	}
 	return files, m.Applied, nil
 }
@@ -320,7 +323,12 @@ func (db *DB) Stage(ctx context.Context, snapshot []byte, dir string) (*Staged, 
 
 func (s *Staged) open(ctx context.Context, db *DB, dir string) error {
 	m, own := s.m, map[string]string{"": ""}
+	offloaded := map[string]string{} // checksums by the sender's name
 	for _, f := range m.Backup {
+		if name := db.receivedAs(f.SHA); name != "" && f.Offloaded {
+			own[f.Name], offloaded[f.Name] = name, f.SHA
+			continue
+		}
 		name := db.newName(path.Ext(f.Name))
 		want := SnapshotFile{Name: f.Name, Bytes: f.Bytes, SHA256: f.SHA}
 		if err := linkOrCopy(ctx, db.fs, path.Join(dir, want.PulledName()), db.pathOf(name), want); err != nil {
@@ -333,6 +341,7 @@ func (s *Staged) open(ctx context.Context, db *DB, dir string) error {
 		return err
 	}
 	for i := range m.Files {
+		m.Files[i].Cold = offloaded[m.Files[i].Name]
 		m.Files[i].Name = own[m.Files[i].Name]
 	}
 	m.IdentityFile, m.Traits.Name = own[m.IdentityFile], own[m.Traits.Name]
@@ -349,6 +358,9 @@ func (s *Staged) open(ctx context.Context, db *DB, dir string) error {
 			return err
 		}
 		s.files = append(s.files, f)
+		if f.isCold() { // verified before its upload
+			continue
+		}
 		if _, err := f.r.Verify(ctx); err != nil {
 			if ctx.Err() == nil {
 				err = fmt.Errorf("%w: %w", ErrSourceDamaged, err)
@@ -363,7 +375,7 @@ func (s *Staged) open(ctx context.Context, db *DB, dir string) error {
 // Discard releases a state that is not used. After Swap it does nothing.
 func (s *Staged) Discard(db *DB) {
 	for _, f := range s.files {
-		f.obsolete.Store(true)
+		f.obsolete.Store(!f.isCold()) // placeholders stay until ForgetReceived
 		f.release()
 	}
 	for _, name := range s.names {
@@ -398,6 +410,7 @@ func (db *DB) Swap(s *Staged) error {
 	}
 	old, err := db.replaceManifest(s)
 	if err != nil {
+		db.adoptReceived(s.files) // a manifest on disk may name them
 		err = fmt.Errorf("replace the state with that of log index %d: %w", s.AppliedIndex, err)
 		db.fatal(err)
 		return err
@@ -422,6 +435,7 @@ func (db *DB) Swap(s *Staged) error {
 	db.mem.room.Broadcast()
 	db.mem.Unlock()
 	before.close()
+	db.adoptReceived(s.files)
 	s.files, s.names = nil, nil
 	for _, name := range old {
 		_ = db.fs.Remove(db.pathOf(name)) // the next start removes leftovers

@@ -18,6 +18,7 @@ import (
 	"spoor/engine/person"
 	"spoor/engine/query/scan"
 
+	"spoor/index"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -158,9 +159,13 @@ const hashStep = 1 << 15
 // RowHasher hashes the rows of segments. Equal events have equal hashes, whichever files they are
 // in.
 type RowHasher struct {
-	x       *person.Graph
-	left    func(*segment.Section) (scan.Bits, int, error)
-	Rest    func() // called after every hashStep rows; may be nil
+	x     *person.Graph
+	texts idTexts
+	left  func(*segment.Section) (scan.Bits, int, error)
+	// wiped returns the persons whose values at a path are deleted but still in a section; may be nil.
+	wiped   func(s *segment.Section, path string) []*index.Persons
+	without []*index.Persons // of the current column
+	Rest    func()           // called after every hashStep rows; may be nil
 	scratch segment.Scratch
 	keys    []uint64
 	refs    []uint32
@@ -170,10 +175,25 @@ type RowHasher struct {
 	sums    []uint64 // by row: hash of what was read so far
 }
 
+// idTexts resolves the ids of rows, under the lock of the identity graph.
+type idTexts interface {
+	UserText(person, ref uint32) []byte
+	AnonText(person, ref uint32) []byte
+}
+
 // newRowHasher returns a RowHasher for rows whose persons are in x. left returns the rows of a
 // section that exist, as engine.View.Left; nil includes deleted ones.
 func newRowHasher(x *person.Graph, left func(*segment.Section) (scan.Bits, int, error)) *RowHasher {
-	return &RowHasher{x: x, left: left}
+	return &RowHasher{x: x, texts: x, left: left}
+}
+
+// rowHasher hashes the rows of a view as they will be when deleted data has left the files.
+func (v *View) rowHasher() *RowHasher {
+	h := newRowHasher(v.Identity.x, v.Left)
+	h.wiped = func(s *segment.Section, path string) []*index.Persons {
+		return v.erased.set.Wiped(s, v.erased.files[s.Reader()], path)
+	}
+	return h
 }
 
 // Each calls f with the day and hash of every row of a segment.
@@ -217,7 +237,14 @@ func (h *RowHasher) Each(ctx context.Context, r *segment.Reader, f func(day int3
 }
 
 // value adds a value to the hash of a row: its column and its hash.
-func (h *RowHasher) value(row int, of uint64, hash uint64) { h.sums[row] += mix64(of ^ mix64(hash)) }
+func (h *RowHasher) value(row int, of uint64, hash uint64) {
+	for _, persons := range h.without {
+		if persons.Has(segment.KeyPerson(h.keys[row])) {
+			return
+		}
+	}
+	h.sums[row] += mix64(of ^ mix64(hash))
+}
 
 func sized[T any](s []T, n int) []T { return slices.Grow(s[:0], n)[:n] }
 
@@ -229,6 +256,7 @@ func (h *RowHasher) rows(r *segment.Reader, s *segment.Section, from, to int) er
 	h.has = sized(h.has, n)
 	h.nums, h.sums = sized(h.nums, n), sized(h.sums, n)
 	clear(h.sums)
+	h.without = nil
 	ids, err := r.IDs(s.FirstRow()+from, s.FirstRow()+to)
 	if err != nil {
 		return err
@@ -267,6 +295,9 @@ func (h *RowHasher) rows(r *segment.Reader, s *segment.Section, from, to int) er
 		return err
 	}
 	for _, c := range columns {
+		if h.wiped != nil {
+			h.without = h.wiped(s, c.Path())
+		}
 		if err := h.column(c, from, to); err != nil {
 			return err
 		}
@@ -287,7 +318,7 @@ func (h *RowHasher) ids(s *segment.Section, from, to int) error {
 			return fmt.Errorf("read segment %s: %w: row %d of %s has the invalid user reference %d for person %d",
 				s.Reader().Name(), segment.ErrCorrupt, from+row, s.Event(), ref, p)
 		}
-		if text := h.x.UserText(p, ref); text != nil {
+		if text := h.texts.UserText(p, ref); text != nil {
 			h.value(row, 'u', xxhash.Sum64(text))
 		}
 	}
@@ -299,7 +330,7 @@ func (h *RowHasher) ids(s *segment.Section, from, to int) error {
 		if !h.x.ValidAnon(p, ref) {
 			return fmt.Errorf("read segment %s: %w: row %d of %s has the invalid anonymousId reference %d for person %d", s.Reader().Name(), segment.ErrCorrupt, from+row, s.Event(), ref, p)
 		}
-		if text := h.x.AnonText(p, ref); text != nil {
+		if text := h.texts.AnonText(p, ref); text != nil {
 			h.value(row, 'a', xxhash.Sum64(text))
 		}
 	}

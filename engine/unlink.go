@@ -57,8 +57,8 @@ func (db *DB) regrouped(before *View, unlinked *person.Unlinked) (*segment.Reade
 		sources = append(sources, source)
 	}
 	var b bytes.Buffer
-	_, n, err := buildSegment(&b, sources, g.x, g.x.Snapshot(), segment.Meta{})
-	if err != nil || n == 0 {
+	built, err := buildSegment(&b, sources, g.x, g.x.Snapshot(), segment.Meta{})
+	if err != nil || built.rows == 0 {
 		return nil, err
 	}
 	return segment.Open(bytes.NewReader(b.Bytes()), int64(b.Len()), inMemoryName, nil)

@@ -290,7 +290,7 @@ func (db *DB) StateHash(ctx context.Context) (*StateHash, error) {
 
 // hash computes everything except the index.
 func (v *View) hash(ctx context.Context, l *state, out *StateHash) (err error) {
-	if out.Days, err = newRowHasher(v.Identity.x, v.Left).SumDays(ctx, v.Segments); err != nil {
+	if out.Days, err = v.rowHasher().SumDays(ctx, v.Segments); err != nil {
 		return err
 	}
 	for _, d := range out.Days {
@@ -312,11 +312,12 @@ func HashEntry() []byte { return []byte{entryHash} }
 
 // HashPoint is the state at a HashEntry. It keeps files open until Release.
 type HashPoint struct {
-	db   *DB
-	view *View
-	live *state
-	set  *erasure.Set
-	sum  StateHash
+	db       *DB
+	view     *View
+	live     *state
+	ids      *person.Past
+	reshaped uint64 // of live, at the entry
+	sum      StateHash
 }
 
 // hashAt captures the state at an entry: events as a view, to be read by Sum. The rest is in memory
@@ -330,24 +331,30 @@ func (db *DB) hashAt(index uint64) error {
 	if err != nil {
 		return err
 	}
-	p := &HashPoint{db: db, view: v, live: db.state(), set: v.erased.set, sum: StateHash{AppliedIndex: index}}
-	p.live.hash(&p.sum)
-	db.opts.OnHash(p)
+	db.opts.OnHash(db.hashPoint(v, index))
 	return nil
+}
+
+func (db *DB) hashPoint(v *View, index uint64) *HashPoint {
+	l := db.state()
+	p := &HashPoint{db: db, view: v, live: l, ids: l.identity.Remember(), reshaped: l.reshaped.Load(), sum: StateHash{AppliedIndex: index}}
+	l.hash(&p.sum)
+	return p
 }
 
 // Index returns the log index of the entry.
 func (p *HashPoint) Index() uint64 { return p.sum.AppliedIndex }
 
-// ErrDisturbed is returned by Sum if data was deleted or the state was replaced after the entry:
-// replicas remove deleted data at different times.
+// ErrDisturbed is returned by Sum if a field was deleted, a user was unlinked or the state was
+// replaced after the entry. Other deletions do not disturb it.
 var ErrDisturbed = errors.New("data was deleted while the state was hashed")
 
 // Sum reads every event of the state. It calls rest regularly, so that others can use the
 // processor.
 func (p *HashPoint) Sum(ctx context.Context, rest func()) (*StateHash, error) {
-	rows := newRowHasher(p.view.Identity.x, p.view.Left)
+	rows := p.view.rowHasher()
 	rows.Rest = rest
+	rows.texts = p.ids
 	segments, err := p.view.pastCache()
 	if err != nil {
 		return nil, err
@@ -358,7 +365,7 @@ func (p *HashPoint) Sum(ctx context.Context, rest func()) (*StateHash, error) {
 	}
 	days, err := rows.SumDays(ctx, segments)
 	days = AddDayHashes(days, far)
-	if p.db.state() != p.live || p.live.erasures.Load() != p.set {
+	if p.db.state() != p.live || p.live.reshaped.Load() != p.reshaped {
 		return nil, ErrDisturbed
 	}
 	if err != nil {
@@ -393,7 +400,10 @@ func (v *View) pastCache() (segments []*segment.Reader, err error) {
 }
 
 // Release releases the files.
-func (p *HashPoint) Release() { p.view.Release() }
+func (p *HashPoint) Release() {
+	p.ids.Release()
+	p.view.Release()
+}
 
 // coldSums are the hashes of a file's rows. They are valid until data is deleted or expires.
 type coldSums struct {
@@ -411,7 +421,7 @@ func (db *DB) sumFile(ctx context.Context, f *file) (*coldSums, error) {
 	if !slices.Contains(v.files.files, f) {
 		return nil, nil // rewritten meanwhile; swap detects that
 	}
-	return v.sumFile(ctx, newRowHasher(v.Identity.x, v.Left), f)
+	return v.sumFile(ctx, v.rowHasher(), f)
 }
 
 func (v *View) sumFile(ctx context.Context, rows *RowHasher, f *file) (*coldSums, error) {

@@ -43,6 +43,8 @@ type Storage interface {
 	Cold() engine.OffloadStatus
 	// Merging is the compaction that runs now, if any.
 	Merging() (engine.Merge, bool)
+	// FailedMerge is the last compaction that failed, or nil.
+	FailedMerge() *engine.Merge
 }
 
 const (
@@ -70,18 +72,24 @@ func (s *Server) postCompact(ctx *fasthttp.RequestCtx, _ target) error {
 	return nil
 }
 
-// runningCompaction describes the compaction that runs now, for the list of jobs.
-func (s *Server) runningCompaction() (jobs.Work, bool) {
-	m, running := s.back.Storage.Merging()
-	if !running {
-		return jobs.Work{}, false
+// compactions describes the compaction that runs now and the last one that failed, for the list of jobs.
+func (s *Server) compactions() (running, failed *jobs.Work) {
+	if m, ok := s.back.Storage.Merging(); ok {
+		running = mergeJob(&m)
 	}
+	if m := s.back.Storage.FailedMerge(); m != nil {
+		failed = mergeJob(m)
+	}
+	return running, failed
+}
+
+func mergeJob(m *engine.Merge) *jobs.Work {
 	day := func(n int32) string { return time.Unix(int64(n)*24*60*60, 0).UTC().Format(time.DateOnly) }
 	name := fmt.Sprintf("%d files, %s", m.Files, day(m.First))
 	if m.Last > m.First {
 		name += " to " + day(m.Last)
 	}
-	return jobs.Work{
+	return &jobs.Work{
 		ID:    "merge-" + strconv.FormatInt(m.Began.UnixNano(), 36),
 		Kind:  "merge",
 		Name:  name,
@@ -89,7 +97,8 @@ func (s *Server) runningCompaction() (jobs.Work, bool) {
 		Done:  m.Done,
 		Total: m.Bytes,
 		Began: m.Began,
-	}, true
+		Err:   m.Err,
+	}
 }
 
 // postVerify checks every byte of the store while it is in use. With {"grep":[...]} it searches for texts instead.

@@ -241,7 +241,7 @@ func (s *Server) addResources() {
 			return &importSink{server: s, sender: ingest.Sender{Key: "topic " + topic}, isCollected: true}
 		},
 	})
-	s.jobs.Watch(s.runningCompaction)
+	s.jobs.Watch(s.compactions)
 	s.audit = s.newAuditLog()
 	s.imports = s.newImports()
 }

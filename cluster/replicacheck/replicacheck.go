@@ -37,8 +37,12 @@ const (
 	DefaultShare = 0.25
 	// keptResults is the number of results that a node keeps for slower leaders.
 	keptResults = 4
-	// sumPatience is how long the leader waits for other nodes after its own result is complete.
+	// sumPatience is how long the leader waits at least for other nodes after its own result is complete,
+	// and maxSumTime how long it waits in all.
 	sumPatience = 10 * time.Minute
+	maxSumTime  = 24 * time.Hour
+	// callTimeout limits a request to another node.
+	callTimeout = time.Minute
 	// askEvery is the time between two requests for a pending result.
 	askEvery = 200 * time.Millisecond
 	// maxRepairs is how often a node is repaired in a row before a person must look at it.
@@ -291,8 +295,6 @@ func (a *Checker) repairSelf(from string) error {
 
 // ask requests the checksums of an entry from another member.
 func (a *Checker) ask(ctx context.Context, id string, index uint64) (r Result, err error) {
-	ctx, cancel := context.WithTimeout(ctx, sumPatience)
-	defer cancel()
 	const tries = 25 // until a follower has applied the entry
 	for unknown := 0; ; {
 		status, err := a.call(ctx, id, fasthttp.MethodGet, pathHash,
@@ -316,6 +318,8 @@ func (a *Checker) ask(ctx context.Context, id string, index uint64) (r Result, e
 func (a *Checker) call(ctx context.Context, id, method, path string, query url.Values,
 	out any,
 ) (status int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(resp)

@@ -133,12 +133,20 @@ func (a *Checker) gather(ctx context.Context, node Node, index uint64) (map[stri
 	var wg sync.WaitGroup
 	results, errs := map[string]Result{}, map[string]error{}
 	s := node.Status()
+	ctx, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	began := time.Now()
+	patience := time.AfterFunc(maxSumTime, giveUp)
+	defer patience.Stop()
 	for _, m := range s.Nodes {
 		wg.Go(func() {
 			var r Result
 			var err error
 			if m.ID == s.ID {
 				r, err = a.own(ctx, index)
+				if r.State != nil { // a damaged leader is done early, and needs the others most
+					patience.Reset(max(sumPatience, time.Since(began)))
+				}
 			} else {
 				r, err = a.ask(ctx, m.ID, index)
 			}

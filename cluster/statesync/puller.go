@@ -51,8 +51,9 @@ type Puller struct {
 	db   *engine.DB
 	opts Options
 
-	mu          sync.Mutex // one transfer at a time
-	unclean     bool       // whether Dir may contain files
+	mu          sync.Mutex  // one transfer at a time
+	unclean     bool        // whether Dir may contain files
+	staged      atomic.Bool // whether a state waits for Swap or Discard
 	done, total atomic.Int64
 	next        time.Time // when the next byte may be requested
 }
@@ -90,6 +91,7 @@ func (x *pulled) Swap() error { return x.p.db.Swap(x.staged) }
 func (x *pulled) Discard() {
 	x.staged.Discard(x.p.db)
 	x.src.Close()
+	x.p.staged.Store(false)
 	x.p.Settled()
 }
 
@@ -111,6 +113,7 @@ func (p *Puller) Fetch(ctx context.Context, from cluster.Member, atLeast uint64)
 		src.Close()
 		return nil, err
 	}
+	p.staged.Store(true)
 	return &pulled{p, src, staged}, nil
 }
 
@@ -135,7 +138,7 @@ func (p *Puller) fetch(ctx context.Context, src Source, atLeast uint64) (*engine
 	}
 	moved := int64(0)
 	for i := range files {
-		n, err := p.file(ctx, src, &files[i])
+		n, err := p.receive(ctx, src, &files[i])
 		if err != nil {
 			return nil, fmt.Errorf("fetch %s: %w", files[i].Name, err)
 		}
@@ -159,9 +162,15 @@ func (p *Puller) fetch(ctx context.Context, src Source, atLeast uint64) (*engine
 // prepare deletes unneeded files and checks the disk space.
 func (p *Puller) prepare(files []engine.SnapshotFile) error {
 	wanted, total := map[string]bool{}, int64(0)
+	var local, passing int64 // bytes that stay, and the largest file that does not
 	for _, f := range files {
 		wanted[f.PulledName()] = true
 		total += f.Bytes
+		if offloads, _ := p.db.Offloads(f); offloads {
+			passing = max(passing, f.Bytes)
+		} else {
+			local += f.Bytes
+		}
 	}
 	p.done.Store(0)
 	p.total.Store(total)
@@ -169,7 +178,7 @@ func (p *Puller) prepare(files []engine.SnapshotFile) error {
 	if err != nil {
 		return err
 	}
-	need := total
+	need := local + passing
 	for _, e := range entries {
 		if !wanted[strings.TrimSuffix(e.Name(), partSuffix)] {
 			if err := p.opts.FS.Remove(filepath.Join(p.opts.Dir, e.Name())); err != nil {
@@ -186,6 +195,23 @@ func (p *Puller) prepare(files []engine.SnapshotFile) error {
 		err = fmt.Errorf("the disk of %s has %d bytes free, but the state needs up to %d more", p.opts.Dir, free, need)
 	}
 	return err
+}
+
+// receive gets a file, and passes it on to object storage if it belongs there.
+func (p *Puller) receive(ctx context.Context, src Source, f *engine.SnapshotFile) (moved int64, err error) {
+	offloads, done := p.db.Offloads(*f)
+	if done {
+		p.done.Add(f.Bytes)
+		return 0, nil
+	}
+	if moved, err = p.file(ctx, src, f); err != nil || !offloads {
+		return moved, err
+	}
+	name := filepath.Join(p.opts.Dir, f.PulledName())
+	if err := p.db.OffloadReceived(ctx, *f, name); err != nil {
+		return moved, err
+	}
+	return moved, p.opts.FS.Remove(name)
 }
 
 // file stores a file in Dir under its checksum, verified and synced. moved is the number of bytes
@@ -348,9 +374,10 @@ func (p *Puller) Settled() {
 		return
 	}
 	defer p.mu.Unlock()
-	if !p.unclean {
+	if !p.unclean || p.staged.Load() {
 		return
 	}
+	p.db.ForgetReceived()
 	if err := p.opts.FS.RemoveAll(p.opts.Dir); err != nil {
 		p.opts.Logger.Warn("cannot delete received files", "dir", p.opts.Dir, "error", err)
 		return

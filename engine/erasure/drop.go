@@ -211,3 +211,16 @@ func (d *Drop) Wiped(path string) []*index.Persons {
 	}
 	return out
 }
+
+// Wiped is Drop.Wiped for a section that is not being rewritten.
+func (s *Set) Wiped(sec *segment.Section, f File, path string) (out []*index.Persons) {
+	if s == nil {
+		return nil
+	}
+	for _, r := range s.fields {
+		if r.persons != nil && r.meets(sec, f) && r.covers(path) {
+			out = append(out, r.persons)
+		}
+	}
+	return out
+}

@@ -309,6 +309,19 @@ func (t *Offloader) List(ctx context.Context, prefix string, f func(key string, 
 	return t.opts.Store.List(ctx, prefix, f)
 }
 
+// Reach returns an error that wraps ErrUnavailable unless the store responds now.
+func (t *Offloader) Reach(ctx context.Context) error {
+	if t.opts.Store == nil {
+		return t.away(ErrNoStore)
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.opts.Timeout)
+	defer cancel()
+	if err := t.opts.Store.List(ctx, "none/", func(string, int64) error { return nil }); err != nil {
+		return t.away(err)
+	}
+	return nil
+}
+
 // Remove deletes an object.
 func (t *Offloader) Remove(ctx context.Context, key string) error {
 	if t.opts.Store == nil {

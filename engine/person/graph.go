@@ -50,6 +50,7 @@ type Graph struct {
 
 	pending []byte // operations since the last checkpoint, see ops.go
 	view    *GraphSnapshot
+	pasts   []*Past
 }
 
 type chainEntry struct {

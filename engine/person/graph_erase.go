@@ -130,6 +130,9 @@ func (x *Graph) erase(mode ErasureMode, person uint32, known bool, hashes []refu
 		out.IDs++
 		out.User = x.users.Text(user - 1)
 	}
+	for _, p := range x.pasts {
+		p.keep(&out, anons)
+	}
 	if mode != Ids {
 		x.gone.AddMany(out.Persons)
 	}

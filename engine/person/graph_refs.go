@@ -46,8 +46,13 @@ func (x *Graph) Anon(person, ref uint32) (anon uint32, ok bool) {
 	if ref&1 == 0 {
 		return ref/2 - 1, true
 	}
-	e := x.personHead[person]
-	for k := ref / 2; k > 0 && e != 0; k-- {
+	return x.inChain(x.personHead[person], ref/2)
+}
+
+// inChain returns the anonymousId at a place in the chain that begins with head.
+func (x *Graph) inChain(head, place uint32) (anon uint32, ok bool) {
+	e := head
+	for k := place; k > 0 && e != 0; k-- {
 		e = x.chain[e-1].next
 	}
 	if e == 0 {

@@ -9,6 +9,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"sync"
@@ -80,11 +81,12 @@ type sample struct {
 
 // Jobs is the list of jobs of this process.
 type Jobs struct {
-	now  func() time.Time
-	look func() (Work, bool) // nil if nothing is observed
-	mu   sync.Mutex
-	by   map[string]*Job
-	seen *Job // what was last observed
+	now        func() time.Time
+	look       func() (running, failed *Work) // nil if nothing is observed
+	mu         sync.Mutex
+	by         map[string]*Job
+	seen       *Job   // what was last observed
+	lastFailed string // ID of observed work
 }
 
 // Work is observed background work, such as merges. It cannot be canceled.
@@ -92,31 +94,55 @@ type Work struct {
 	ID, Kind, Name, Unit string
 	Done, Total          int64
 	Began                time.Time
+	Err                  error // why it failed
 }
 
-// Watch adds what look returns to the list. Call it before any request.
-func (a *Jobs) Watch(look func() (Work, bool)) { a.look = look }
+// Watch adds what look returns to the list: the work that runs and the last one that failed, each nil if there is none.
+// Call it before any request.
+func (a *Jobs) Watch(look func() (running, failed *Work)) { a.look = look }
 
 // watch updates observed work. If it is gone, it has ended. The caller holds mu.
 func (a *Jobs) watch() {
 	if a.look == nil {
 		return
 	}
-	w, running := a.look()
-	if old := a.seen; old != nil && (!running || old.s.ID != w.ID) {
-		old.s.Done = old.s.Total
-		old.s.State = Done
-		old.changed = a.now()
+	running, failed := a.look()
+	if old := a.seen; old != nil && (running == nil || old.s.ID != running.ID) {
 		a.seen = nil
+		switch {
+		case ended(old.s.State):
+		case failed != nil && !failed.Began.Before(old.began):
+			delete(a.by, old.s.ID) // it has failed, or its outcome is unknown because a later attempt has
+		default:
+			old.s.Done = old.s.Total
+			old.s.State = Done
+			old.changed = a.now()
+		}
 	}
-	if !running {
-		return
+	if running != nil {
+		if a.seen == nil {
+			a.seen = a.observe(running)
+		}
+		a.seen.told(running.Done, running.Total)
 	}
-	if a.seen == nil {
-		a.seen, _ = a.begin(Status{ID: w.ID, Kind: w.Kind, Name: w.Name, Unit: w.Unit}, func() {})
-		a.seen.began, a.seen.samples[0].at = w.Began, w.Began
+	if failed != nil && failed.ID != a.lastFailed {
+		a.lastFailed = failed.ID
+		j := a.observe(failed)
+		j.told(failed.Done, failed.Total)
+		j.s.State, j.s.Error = Failed, cut(failed.Err.Error())
+		if errors.Is(failed.Err, context.Canceled) {
+			j.s.State = Canceled
+		}
+		if running != nil && running.ID == failed.ID {
+			a.seen = j
+		}
 	}
-	a.seen.told(w.Done, w.Total)
+}
+
+func (a *Jobs) observe(w *Work) *Job {
+	j, _ := a.begin(Status{ID: w.ID, Kind: w.Kind, Name: w.Name, Unit: w.Unit}, func() {})
+	j.began, j.samples[0].at = w.Began, w.Began
+	return j
 }
 
 // New returns an empty list.

@@ -158,12 +158,7 @@ func TestAReportThatIsNoneIsRefused(t *testing.T) {
 func TestWhatGoesOnByItselfIsListedWhileItIsSeenAndDoneWhenItIsNot(t *testing.T) {
 	w := newWorld(t)
 	var at *jobs.Work
-	w.jobs.Watch(func() (jobs.Work, bool) {
-		if at == nil {
-			return jobs.Work{}, false
-		}
-		return *at, true
-	})
+	w.jobs.Watch(func() (running, failed *jobs.Work) { return at, nil })
 	list := func() []jobs.Status {
 		got, err := w.jobs.List(nil)
 		require.NoError(t, err)
@@ -186,4 +181,18 @@ func TestWhatGoesOnByItselfIsListedWhileItIsSeenAndDoneWhenItIsNot(t *testing.T)
 	require.Equal(t, jobs.Running, w.get("m2").State, "it is seen, so it is not silent")
 	at = nil
 	require.Equal(t, jobs.Done, w.get("m2").State)
+}
+
+func TestAFailedMergeIsListedAsFailed(t *testing.T) {
+	w := newWorld(t)
+	var running, failed *jobs.Work
+	w.jobs.Watch(func() (_, _ *jobs.Work) { return running, failed })
+	running = &jobs.Work{ID: "m1", Kind: "merge", Done: 2, Total: 10, Began: w.now}
+	require.Equal(t, jobs.Running, w.get("m1").State)
+	running, failed = nil, running
+	failed.Err = errors.New("no space left on device")
+	got := w.get("m1")
+	require.Equal(t, []any{jobs.Failed, "no space left on device", int64(2)}, []any{got.State, got.Error, got.Done})
+	failed = &jobs.Work{ID: "m2", Kind: "merge", Began: w.now, Err: failed.Err}
+	require.Equal(t, jobs.Failed, w.get("m2").State, "although nobody saw it run")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -209,8 +210,9 @@ func (b *Backend) Document(kind, name string) (server.Document, bool) {
 
 // Documents implements server.Documents.
 func (b *Backend) Documents(kind string) []server.Document {
-	var documents []server.Document
-	for _, d := range b.db.Documents(kind) {
+	stored := b.db.Documents(kind)
+	documents := slices.Grow([]server.Document(nil), len(stored))
+	for _, d := range stored {
 		documents = append(documents, server.Document{Name: d.Name, Value: d.Value, Index: d.Index})
 	}
 	return documents
@@ -240,6 +242,9 @@ func (b *Backend) Cold() engine.OffloadStatus { return b.db.OffloadStatus() }
 
 // Merging implements server.Storage.
 func (b *Backend) Merging() (engine.Merge, bool) { return b.db.Merging() }
+
+// FailedMerge implements server.Storage.
+func (b *Backend) FailedMerge() *engine.Merge { return b.db.FailedMerge() }
 
 // Flush implements server.Maintenance.
 func (b *Backend) Flush(ctx context.Context) error { return b.log.Checkpoint(ctx) }

@@ -24,6 +24,11 @@ var erasureActions = map[erasure.Kind]string{
 // Erase implements governance.ErasureStore.
 func (b *Backend) Erase(ctx context.Context, r *erasure.Request) (record *erasure.Record, index uint64, err error) {
 	audit.Of(ctx).Deletes(erasureActions[r.Kind], r.User)
+	if r.Kind == erasure.Unlink {
+		if err := b.db.ReachOffloaded(ctx); err != nil {
+			return nil, 0, err
+		}
+	}
 	if err := b.recordDeletion(ctx, r); err != nil {
 		return nil, 0, err
 	}

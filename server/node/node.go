@@ -451,6 +451,7 @@ func (n *Node) startBackground() (stop func()) {
 	})
 	if n.archive != nil {
 		running.Go(func() { n.archive.run(ctx) })
+		running.Go(func() { n.removeAbandoned(ctx) })
 	}
 	return func() {
 		cancel()
