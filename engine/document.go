@@ -19,13 +19,13 @@ import (
 
 // DocumentStore holds the documents. Only Apply changes it; concurrent reads are safe.
 type DocumentStore struct {
-	mu   sync.RWMutex
-	docs map[key]Document
+	mu    sync.RWMutex
+	kinds map[string][]Document // sorted by name: after each change, many readers list their kind
+	count int
 	// last is the log index of the last change. The file may be ahead of the manifest: changes up
 	// to last are already included.
 	last    uint64
-	changed atomic.Uint64  // last, for readers without the lock; set after docs
-	kinds   map[string]int // number of documents by kind
+	changed atomic.Uint64 // last, for readers without the lock; set after kinds
 }
 
 const (
@@ -38,8 +38,6 @@ type documentFile struct {
 	Last      uint64     `json:"last"`
 	Documents []Document `json:"documents"`
 }
-
-type key struct{ kind, name string }
 
 // Document is a small value with a kind and a name.
 type Document struct {
@@ -59,7 +57,7 @@ const (
 
 // NewDocumentStore returns an empty store.
 func NewDocumentStore() *DocumentStore {
-	return &DocumentStore{docs: map[key]Document{}, kinds: map[string]int{}}
+	return &DocumentStore{kinds: map[string][]Document{}}
 }
 
 // ErrTooManyDocuments says that a document was not stored, because there are already MaxDocuments.
@@ -74,7 +72,7 @@ func (d *DocumentStore) Put(doc Document) error {
 	}
 	d.last = doc.Index
 	defer d.changed.Store(doc.Index)
-	if _, ok := d.docs[key{doc.Kind, doc.Name}]; !ok && len(d.docs) >= MaxDocuments {
+	if _, ok := d.find(doc.Kind, doc.Name); !ok && d.count >= MaxDocuments {
 		return ErrTooManyDocuments // on all replicas alike
 	}
 	d.set(doc)
@@ -95,27 +93,38 @@ func (d *DocumentStore) Set(docs ...Document) {
 	d.changed.Store(d.last)
 }
 
-func (d *DocumentStore) set(doc Document) {
-	k := key{doc.Kind, doc.Name}
-	if _, ok := d.docs[k]; !ok {
-		d.kinds[doc.Kind]++
-	}
-	d.docs[k] = doc
+// find returns the position that a document has in its kind, or would have.
+func (d *DocumentStore) find(kind, name string) (int, bool) {
+	return slices.BinarySearchFunc(d.kinds[kind], name, func(doc Document, name string) int { return cmp.Compare(doc.Name, name) })
 }
 
-func (d *DocumentStore) delete(k key) (found bool) {
-	if _, found = d.docs[k]; found {
-		d.kinds[k.kind]--
-		delete(d.docs, k)
+func (d *DocumentStore) set(doc Document) {
+	i, found := d.find(doc.Kind, doc.Name)
+	if found {
+		d.kinds[doc.Kind][i] = doc
+		return
 	}
-	return found
+	d.kinds[doc.Kind] = slices.Insert(d.kinds[doc.Kind], i, doc)
+	d.count++
+}
+
+func (d *DocumentStore) delete(kind, name string) bool {
+	i, found := d.find(kind, name)
+	if !found {
+		return false
+	}
+	d.count--
+	if d.kinds[kind] = slices.Delete(d.kinds[kind], i, i+1); len(d.kinds[kind]) == 0 {
+		delete(d.kinds, kind)
+	}
+	return true
 }
 
 // Trim deletes the oldest documents of a kind for which mayGo returns true, down to limit. The
 // newest is kept. It belongs to the log entry of the last Set.
 func (d *DocumentStore) Trim(kind string, limit int, mayGo func(Document) bool) {
 	d.mu.RLock()
-	over := d.kinds[kind] - limit
+	over := len(d.kinds[kind]) - limit
 	d.mu.RUnlock()
 	if over <= 0 {
 		return
@@ -129,7 +138,7 @@ func (d *DocumentStore) Trim(kind string, limit int, mayGo func(Document) bool) 
 			return
 		}
 		if mayGo(doc) {
-			d.delete(key{kind, doc.Name})
+			d.delete(kind, doc.Name)
 			over--
 		}
 	}
@@ -144,38 +153,34 @@ func (d *DocumentStore) Remove(kind, name string, index uint64) bool {
 	}
 	d.last = index
 	defer d.changed.Store(index)
-	return d.delete(key{kind, name})
+	return d.delete(kind, name)
 }
 
 // Get returns a document.
 func (d *DocumentStore) Get(kind, name string) (Document, bool) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	doc, ok := d.docs[key{kind, name}]
-	return doc, ok
+	if i, ok := d.find(kind, name); ok {
+		return d.kinds[kind][i], true
+	}
+	return Document{}, false
 }
 
 // List returns the documents of a kind, sorted by name.
 func (d *DocumentStore) List(kind string) []Document {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	var out []Document
-	for k, doc := range d.docs {
-		if k.kind == kind {
-			out = append(out, doc)
-		}
-	}
-	slices.SortFunc(out, func(a, b Document) int { return cmp.Compare(a.Name, b.Name) })
-	return out
+	return slices.Clone(d.kinds[kind])
 }
 
 // Marshal encodes all documents in a fixed order.
 func (d *DocumentStore) Marshal() ([]byte, error) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	all := slices.SortedFunc(maps.Values(d.docs), func(a, b Document) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
-	})
+	var all []Document
+	for _, kind := range slices.Sorted(maps.Keys(d.kinds)) {
+		all = append(all, d.kinds[kind]...)
+	}
 	body, err := json.Marshal(documentFile{d.last, all})
 	return frame.Wrap(magic, documentFileVersion, body), err
 }
@@ -194,8 +199,7 @@ func (d *DocumentStore) Unmarshal(b []byte) error {
 	defer d.mu.Unlock()
 	d.last = file.Last
 	for _, doc := range file.Documents {
-		d.docs[key{doc.Kind, doc.Name}] = doc
-		d.kinds[doc.Kind]++
+		d.set(doc)
 	}
 	d.changed.Store(d.last)
 	return nil
@@ -208,14 +212,16 @@ func (d *DocumentStore) Changed() uint64 { return d.changed.Load() }
 func (d *DocumentStore) Len() int {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return len(d.docs)
+	return d.count
 }
 
 // Each calls f with every document, in no particular order.
 func (d *DocumentStore) Each(f func(Document)) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	for _, doc := range d.docs {
-		f(doc)
+	for _, docs := range d.kinds {
+		for _, doc := range docs {
+			f(doc)
+		}
 	}
 }

@@ -52,7 +52,7 @@ const (
 	// MaxLive is how many keys can have the same name: one, and its successor during a rotation.
 	MaxLive = 2
 	// MaxKeys is how many keys the log holds.
-	MaxKeys = 10_000
+	MaxKeys = 20_000
 	// MinKeyBytes is the minimum length of a key from the command line. Generated keys have 51 characters.
 	MinKeyBytes = 16
 	// maxKeyBytes is the maximum length of a key in a request.

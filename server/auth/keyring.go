@@ -1,11 +1,13 @@
 package auth
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
 	"fmt"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 )
@@ -17,7 +19,7 @@ const DocumentKind = "key"
 type Store interface {
 	// Changed returns a number that grows with every change.
 	Changed() uint64
-	// Keys returns the documents of the kind DocumentKind.
+	// Keys returns the documents of the kind DocumentKind. It is faster if they are sorted by name.
 	Keys() []Stored
 	// HasMembers reports whether somebody has an account, and HasOwner whether one of them is an owner.
 	HasMembers() bool
@@ -45,10 +47,11 @@ type Keyring struct {
 
 // snapshot has the keys for one state of the store.
 type snapshot struct {
-	changed    uint64 // of Store
-	byHash     map[[sha256.Size]byte]*Key
-	list       []*Key // by name, then the oldest first
-	documents  int    // including unreadable ones
+	changed    uint64   // of Store
+	byHash     []*Key   // sorted; those of the command line first
+	list       []*Key   // by name, then the oldest first
+	documents  []Stored // including unreadable ones
+	decoded    []*Key   // by document; nil if it is unreadable
 	hasAdmin   bool
 	hasMembers bool
 	hasOwner   bool
@@ -112,37 +115,78 @@ func (r *Keyring) current() *snapshot {
 	return s
 }
 
+// build makes the next snapshot. Every change of a document leads here while requests wait, so it decodes and sorts only the
+// keys that are new.
 func (r *Keyring) build(changed uint64) *snapshot {
-	s := &snapshot{changed: changed, byHash: map[[sha256.Size]byte]*Key{}, list: slices.Clone(r.static)}
+	s := &snapshot{changed: changed}
 	if r.store != nil {
 		s.hasMembers = r.store.HasMembers()
 		s.hasOwner = r.store.HasOwner()
-		for _, d := range r.store.Keys() {
-			s.documents++
-			k, err := readKey(d)
-			if err != nil {
-				s.unreadable = append(s.unreadable, err)
-				continue
-			}
-			s.list = append(s.list, k)
-		}
+		s.documents = r.store.Keys()
 	}
-	slices.SortStableFunc(s.list, func(a, b *Key) int {
+	var added, removed []*Key
+	old := r.last.Load()
+	if old == nil {
+		old, added = &snapshot{}, slices.Clone(r.static)
+	}
+	s.decoded = make([]*Key, len(s.documents))
+	at := 0 // in the old documents
+	for i, d := range s.documents {
+		for ; at < len(old.documents) && old.documents[at].Name < d.Name; at++ {
+			removed = append(removed, old.decoded[at])
+		}
+		if at < len(old.documents) && old.decoded[at] != nil && old.documents[at].equal(d) {
+			s.decoded[i] = old.decoded[at]
+			at++
+			continue
+		}
+		k, err := readKey(d)
+		if err != nil {
+			s.unreadable = append(s.unreadable, err)
+			continue
+		}
+		s.decoded[i] = k
+		added = append(added, k)
+	}
+	removed = append(removed, old.decoded[at:]...)
+	s.list = updated(old.list, removed, added, func(a, b *Key) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Index, b.Index))
 	})
-	for _, k := range s.list {
-		s.hasAdmin = s.hasAdmin || k.Role == Admin
-		if _, exists := s.byHash[k.hash]; !exists || k.Static {
-			s.byHash[k.hash] = k
-		}
-	}
+	s.byHash = updated(old.byHash, removed, added, func(a, b *Key) int { return bytes.Compare(a.hash[:], b.hash[:]) })
+	s.hasAdmin = slices.ContainsFunc(s.list, func(k *Key) bool { return k.Role == Admin })
 	return s
+}
+
+func (d Stored) equal(other Stored) bool {
+	return d.Index == other.Index && d.Name == other.Name && bytes.Equal(d.Value, other.Value)
+}
+
+// updated returns a changed copy of sorted keys. Added keys come after equal ones.
+func updated(sorted, removed, added []*Key, compare func(a, b *Key) int) []*Key {
+	gone := map[*Key]bool{}
+	for _, k := range removed {
+		gone[k] = true
+	}
+	sorted = slices.DeleteFunc(slices.Clone(sorted), func(k *Key) bool { return gone[k] })
+	for _, k := range added {
+		sorted = slices.Insert(sorted, sort.Search(len(sorted), func(i int) bool { return compare(sorted[i], k) > 0 }), k)
+	}
+	return sorted
+}
+
+// find returns the key with a hash, or nil.
+func (s *snapshot) find(hash [sha256.Size]byte) *Key {
+	i, found := slices.BinarySearchFunc(s.byHash, hash, func(k *Key, hash [sha256.Size]byte) int { return bytes.Compare(k.hash[:], hash[:]) })
+	if !found {
+		return nil
+	}
+	return s.byHash[i]
 }
 
 // Empty reports whether there is neither a key nor a member.
 func (r *Keyring) Empty() bool {
 	s := r.current()
-	return len(r.static) == 0 && s.documents == 0 && !s.hasMembers && (r.outer == nil || r.outer.Empty())
+	return len(r.static) == 0 && len(s.documents) == 0 && !s.hasMembers && (r.outer == nil || r.outer.Empty())
 }
 
 // IsOpen reports whether requests without a key can do everything: there is neither an admin key nor a member yet,
@@ -177,7 +221,7 @@ func (r *Keyring) Identify(candidates ...[]byte) (key *Key, sent bool) {
 			continue
 		}
 		hash := sha256.Sum256(text)
-		if k := s.byHash[hash]; k != nil && subtle.ConstantTimeCompare(hash[:], k.hash[:]) == 1 {
+		if k := s.find(hash); k != nil && subtle.ConstantTimeCompare(hash[:], k.hash[:]) == 1 {
 			return k, true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -40,6 +41,7 @@ func (s *store) Keys() (out []auth.Stored) {
 	for _, d := range s.docs {
 		out = append(out, d)
 	}
+	slices.SortFunc(out, func(a, b auth.Stored) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
@@ -316,5 +318,32 @@ func BenchmarkAdmit(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestAChangeDecodesOnlyNewKeys(t *testing.T) {
+	s, r, random := newStore(), &auth.Keyring{}, rand.New(rand.NewSource(1))
+	r.Attach(s)
+	var texts, names []string
+	want := map[string]*auth.Key{} // nil once revoked
+	for i := range 100 {
+		k, err := auth.New(auth.Key{Name: fmt.Sprint("key ", random.Int()), Role: auth.Read, Made: made}, random)
+		require.NoError(t, err)
+		s.put(k.DocumentName(), k.Document)
+		if i%3 == 2 {
+			n := random.Intn(i)
+			s.remove(names[n])
+			want[texts[n]] = nil
+		}
+		texts, names = append(texts, k.Text), append(names, k.DocumentName())
+		want[k.Text], _ = r.Identify([]byte(k.Text))
+		require.NotNil(t, want[k.Text])
+		for text, key := range want {
+			got, _ := r.Identify([]byte(text))
+			require.Same(t, key, got)
+		}
+		list, _ := r.List()
+		require.Len(t, list, len(s.docs))
+		require.True(t, slices.IsSortedFunc(list, func(a, b *auth.Key) int { return strings.Compare(a.Name, b.Name) }))
 	}
 }
