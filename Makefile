@@ -39,7 +39,7 @@ VERSION := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev
 COMMIT  := $(shell git rev-parse --short=12 HEAD 2>/dev/null)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
-.PHONY: help build install run demo cluster scale-demo test sdk sdk-go sdk-js clients web test-web test-firefox screenshots s3 kafka duckdb engines lint docs fuzz bench profile bench-peers plots golden reliability trials year sizes soak release test-release module fmt clean FORCE
+.PHONY: help build install run demo cluster scale-demo test sdk sdk-go sdk-js clients web test-web test-firefox screenshots s3 kafka duckdb engines lint docs fuzz bench profile bench-peers plots golden reliability trials trials-quick trials-long year sizes soak release test-release module fmt clean FORCE
 
 help: ## Show this list
 	@echo "Usage: make TARGET. Targets:"
@@ -196,6 +196,15 @@ TRIALS ?= -time 10m -from 61de3dd2
 
 trials: ## Run clusters of real servers through crashes, bad disks, broken networks and upgrades; needs Linux, root and iproute2
 	@$(GO) run ./tools/trials $(TRIALS)
+
+# New seeds each time. Without the steps that take long, or need a binary whose clock can be set.
+trials-quick: build ## Run a minute of trials with bin/spoor
+	@$(GO) run ./tools/trials -binary bin/spoor -if-possible -time 25s -steps 3 -clients 2 -only crash,partition,slow-network,restart,transfer,certificates,encryption,compare,restore
+
+trials-long: build s3 ## Run attacks, 500 kills, 30 GB, and an hour each of fuzzing, a lost object store and soak; draws docs/images/soak-*.png
+	@for trial in -attack '-kills 500' '-gigabytes 30' '-fuzz 1h' '-outage 1h' '-soak 1h -charts docs/images'; do \
+	  $(GO) run ./tools/trials -binary bin/spoor $$trial; \
+	done
 
 sizes: ## Load unusual amounts of everything into a server, up to 10 million people
 	@$(GO) run ./tools/trials -sizes 1000000

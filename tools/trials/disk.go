@@ -52,6 +52,9 @@ func newDisk(path, files string) (*disk, error) {
 }
 
 func (d *disk) close() error {
+	if d.server == nil { // a plain directory
+		return nil
+	}
 	d.fault.Store(nil)
 	return d.server.Unmount()
 }

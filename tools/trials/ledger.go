@@ -114,7 +114,7 @@ func (l *ledger) send(ctx context.Context, w *world, r *rand.Rand) error {
 		l.mu.Lock()
 		l.lastWrite = time.Now()
 		l.mu.Unlock()
-		pause(ctx, time.Duration(r.IntN(60))*time.Millisecond)
+		pause(ctx, time.Duration(r.Int64N(int64(w.rest))))
 	}
 	return nil
 }
@@ -176,8 +176,8 @@ func (l *ledger) visitAndLeave(ctx context.Context, w *world, r *rand.Rand) erro
 	if r.IntN(2) == 0 {
 		return nil
 	}
-	w.deleting.RLock()
-	defer w.deleting.RUnlock()
+	i = r.IntN(i + 1) // most have been there for a while: their events are in files and backups
+	user = l.user(i)
 	change(func(p *leaver) { p.leaves = true })
 	if _, err := w.insist(ctx, r, http.MethodDelete, "/api/users/"+user, ""); err != nil {
 		return err
@@ -294,7 +294,7 @@ func counter(board []byte) (n int, index uint64, err error) {
 // changeKey creates a key, uses it, and revokes it.
 func (l *ledger) changeKey(ctx context.Context, w *world, r *rand.Rand) error {
 	m := w.pick(r)
-	b, err := m.ask(ctx, http.MethodPost, "/api/keys", `{"kind":"write","source":"trials"}`)
+	b, err := m.ask(ctx, http.MethodPost, "/api/keys", fmt.Sprintf(`{"kind":"write","source":"trials","name":"key %d"}`, r.Uint64()))
 	if err != nil {
 		return nil // try again later
 	}
@@ -302,6 +302,7 @@ func (l *ledger) changeKey(ctx context.Context, w *world, r *rand.Rand) error {
 	if err := json.Unmarshal(b, &key); err != nil {
 		return err
 	}
+	_ = w.pick(r).tryKey(ctx, key.Key, http.StatusOK) // so that a node has seen it work, unless it is down
 	_, err = w.insist(ctx, r, http.MethodDelete, "/api/keys/"+key.ID, "")
 	var no *refusal
 	if err != nil && !(errors.As(err, &no) && no.status == http.StatusNotFound) { // an attempt without a response has worked
@@ -366,7 +367,7 @@ func (w *world) askQuestions(ctx context.Context, r *rand.Rand) error {
 		if count < before || count > after {
 			return fmt.Errorf("a query counted %d events: %d were confirmed before it, %d sent until its result", count, before, after)
 		}
-		pause(ctx, time.Duration(r.IntN(300))*time.Millisecond)
+		pause(ctx, time.Duration(r.Int64N(int64(5*w.rest))))
 	}
 	return nil
 }
@@ -400,8 +401,31 @@ func (w *world) totals() (acked, sent int) {
 
 // check compares a machine with everything that was promised. Clients must have stopped.
 func (w *world) check(ctx context.Context, m *machine) error {
-	seen := make([][]bool, len(w.ledgers))
-	for i, l := range w.ledgers {
+	if err := m.checkEvents(ctx, w.ledgers); err != nil {
+		return err
+	}
+	for _, l := range w.ledgers {
+		if err := l.checkSetting(ctx, func(path string) ([]byte, error) { return m.ask(ctx, http.MethodGet, path, "") }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// promised returns a copy of what the ledgers say about events and people now.
+func (w *world) promised() (copies []*ledger) {
+	for _, l := range w.ledgers {
+		l.mu.Lock()
+		copies = append(copies, &ledger{number: l.number, acked: l.acked, sent: l.sent, leavers: slices.Clone(l.leavers)})
+		l.mu.Unlock()
+	}
+	return copies
+}
+
+// checkEvents compares every event of a machine with ledgers that do not change.
+func (m *machine) checkEvents(ctx context.Context, ledgers []*ledger) error {
+	seen := make([][]bool, len(ledgers))
+	for i, l := range ledgers {
 		seen[i] = make([]bool, l.sent)
 	}
 	visited := map[string]int{}
@@ -431,7 +455,7 @@ func (w *world) check(ctx context.Context, m *machine) error {
 		}
 		seen[client][n] = true
 	}
-	for i, l := range w.ledgers {
+	for i, l := range ledgers {
 		lost := 0
 		for _, there := range seen[i][:l.acked] {
 			if !there {
@@ -448,9 +472,6 @@ func (w *world) check(ctx context.Context, m *machine) error {
 			case p.stored && !p.leaves && count != visits:
 				return fmt.Errorf("%s has %d events instead of %d", l.user(n), count, visits)
 			}
-		}
-		if err := l.checkSetting(ctx, func(path string) ([]byte, error) { return m.ask(ctx, http.MethodGet, path, "") }); err != nil {
-			return err
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -26,7 +27,8 @@ type machine struct {
 	dir    string // everything of the machine, for somebody who looks for a reason later
 	disk   *disk
 	clock  *clock
-	flags  []string // of spoor serve, besides those that all have
+	memory *memoryLimit // nil: no limit
+	flags  []string     // of spoor serve, besides those that all have
 
 	working sync.Mutex // held by the step that stops and starts the server
 
@@ -35,6 +37,7 @@ type machine struct {
 	server  *exec.Cmd // nil while it is down
 	ended   chan struct{}
 	client  *http.Client
+	closed  bool    // the machine is gone
 	wanted  bool    // the server should run
 	answers []timed // to questions of a size
 }
@@ -48,9 +51,14 @@ func newMachine(w *world, number int) (*machine, error) {
 	if w.old != "" {
 		m.binary = w.old
 	}
-	err := w.network.plug(number)
-	if err == nil {
-		m.disk, err = newDisk(filepath.Join(m.dir, "disk"), filepath.Join(m.dir, "files"))
+	files := filepath.Join(m.dir, "files")
+	m.disk = &disk{path: files, files: files}
+	err := os.MkdirAll(files, 0o755)
+	if err == nil && number != here {
+		err = w.network.plug(number)
+	}
+	if err == nil && !w.plainDisks {
+		m.disk, err = newDisk(filepath.Join(m.dir, "disk"), files)
 	}
 	if err == nil {
 		m.clock, err = newClock(filepath.Join(m.dir, "clock"))
@@ -66,7 +74,7 @@ func (m *machine) start() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.wanted = true
-	if m.server != nil {
+	if m.server != nil || m.closed {
 		return nil
 	}
 	return m.launch()
@@ -81,11 +89,17 @@ func (m *machine) launch() error {
 	defer log.Close()
 	fmt.Fprintf(log, "--- %s starts %s\n", time.Now().Format(time.TimeOnly), m.binary)
 	args := append([]string{
-		"--net=/run/netns/" + namespace(m.number), m.binary, "serve", "--data", m.data(), "--node-id", m.name(), "--listen", address(m.number) + ":7480",
+		m.binary, "serve", "--data", m.data(), "--node-id", m.name(), "--listen", address(m.number) + ":7480",
 		"--admin-key", adminKey, "--memory", "128MiB", "--flush-rows", "20000", "--backup-dir", filepath.Join(m.disk.path, "backups"),
 	}, append(m.encryption(), m.flags...)...)
-	cmd := exec.Command("nsenter", args...)
-	cmd.Env = append(os.Environ(), clockVariable+"="+m.clock.file, "GOTRACEBACK=all")
+	if m.number != here {
+		args = append([]string{"nsenter", "--net=/run/netns/" + namespace(m.number)}, args...)
+	}
+	if m.memory != nil {
+		args = m.memory.within(args)
+	}
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Env = append(os.Environ(), clockVariable+"="+m.clock.file, "GOTRACEBACK=all", "AWS_ACCESS_KEY_ID="+s3User, "AWS_SECRET_ACCESS_KEY="+s3Secret)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
@@ -146,7 +160,8 @@ func (m *machine) encrypt(ctx context.Context) error {
 func (m *machine) ready(ctx context.Context) error {
 	var err error
 	for range 600 {
-		if _, err = m.ask(ctx, http.MethodPost, "/api/query", "trend count of any"); err == nil {
+		m.keepUp()
+		if _, err = m.ask(ctx, http.MethodPost, "/api/query", "trend count of any last 1d"); err == nil {
 			return nil
 		}
 		pause(ctx, 100*time.Millisecond)
@@ -205,8 +220,31 @@ func (m *machine) keepUp() {
 // close ends the machine for good. Its files stay.
 func (m *machine) close() error {
 	err := m.end(syscall.SIGKILL)
-	m.w.network.unplug(m.number)
-	return errors.Join(err, m.disk.close())
+	m.mu.Lock()
+	m.closed = true
+	m.mu.Unlock()
+	if m.number != here {
+		m.w.network.unplug(m.number)
+	}
+	if m.memory != nil {
+		err = errors.Join(err, m.memory.close())
+	}
+	_ = m.disk.close() // a disk that still hangs goes with the mount namespace
+	if err = errors.Join(err, m.panicked()); err != nil {
+		return fmt.Errorf("%s: %w", m.name(), err)
+	}
+	return nil
+}
+
+var panicLine = regexp.MustCompile(`(?m)^(panic:|fatal error:|.* panicked).{0,200}`)
+
+// panicked returns the first panic in the log. A server that is started again would hide it.
+func (m *machine) panicked() error {
+	log, err := os.ReadFile(filepath.Join(m.dir, "log"))
+	if line := panicLine.Find(log); line != nil {
+		return errors.New(string(line))
+	}
+	return err
 }
 
 var errNoAnswer = errors.New("no response")
@@ -254,6 +292,17 @@ type refusal struct {
 
 func (r *refusal) Error() string { return fmt.Sprintf("status %d: %.300s", r.status, r.body) }
 
+// statusOf returns the status behind the error of a request, or 0 if there was no response.
+func statusOf(err error) int {
+	if no := (*refusal)(nil); errors.As(err, &no) {
+		return no.status
+	}
+	if err == nil {
+		return http.StatusOK
+	}
+	return 0
+}
+
 // get reads a JSON response.
 func (m *machine) get(ctx context.Context, method, path, body string, v any) error {
 	b, err := m.ask(ctx, method, path, body)
@@ -264,36 +313,4 @@ func (m *machine) get(ctx context.Context, method, path, body string, v any) err
 		return fmt.Errorf("%s %s: %w: %.300s", method, path, err, b)
 	}
 	return nil
-}
-
-// countAlone starts a server over a data directory from a machine, counts its events, and ends it.
-func countAlone(ctx context.Context, from *machine, data string) (int, error) {
-	w := from.w
-	log, err := os.Create(filepath.Join(w.dir, "restored.log"))
-	if err != nil {
-		return 0, err
-	}
-	defer log.Close()
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	server := exec.CommandContext(ctx, w.binary, append([]string{"serve", "--data", data, "--listen", address(here) + ":7480", "--admin-key", adminKey}, from.encryption()...)...)
-	server.Stdout, server.Stderr = log, log
-	if err := server.Start(); err != nil {
-		return 0, err
-	}
-	defer func() {
-		_ = server.Process.Kill()
-		_ = server.Wait()
-	}()
-	m := &machine{w: w, number: here, client: http.DefaultClient}
-	for {
-		b, err := m.ask(ctx, http.MethodPost, "/api/query", "trend count of kept from 2020-01-01 to 2050-01-01")
-		if err == nil {
-			return total(b)
-		}
-		if ctx.Err() != nil {
-			return 0, err
-		}
-		pause(ctx, 100*time.Millisecond)
-	}
 }

@@ -37,7 +37,10 @@ type options struct {
 	stories, steps              int
 	nodes, clients, days, sizes int
 	only, source, from, charts  string
-	keep                        string
+	keep, built                 string
+	soak, fuzz, outage          time.Duration
+	kills, gigabytes, rate      int
+	attack, optional            bool
 	verbose                     bool
 }
 
@@ -53,8 +56,17 @@ func readOptions(steps string) (o options) {
 	flag.StringVar(&o.from, "from", "", "`commit` of an earlier version; every third story begins with it and upgrades")
 	flag.IntVar(&o.days, "days", 0, "live through this many days with one server, instead of stories with a cluster")
 	flag.IntVar(&o.sizes, "sizes", 0, "load unusual amounts of everything into one server, with up to 10 times this `number` of events")
-	flag.StringVar(&o.charts, "charts", "", "`directory` for charts of what the server needed in these days")
+	flag.StringVar(&o.charts, "charts", "", "`directory` for charts of what the servers needed, with -days or -soak")
 	flag.StringVar(&o.keep, "keep", "", "`directory` for binaries, and for the evidence of stories that fail; by default a temporary one")
+	flag.StringVar(&o.built, "binary", "", "use this `file` instead of building spoor; its clock cannot be set")
+	flag.IntVar(&o.kills, "kills", 0, "kill the nodes of one cluster this many times")
+	flag.DurationVar(&o.outage, "outage", 0, "take the object store away from one cluster for this time")
+	flag.DurationVar(&o.soak, "soak", 0, "send mixed traffic to one cluster for this time, and measure what it needs")
+	flag.IntVar(&o.gigabytes, "gigabytes", 0, "load this much data into a server with 512 MiB of memory")
+	flag.BoolVar(&o.attack, "attack", false, "try known attacks on a server")
+	flag.DurationVar(&o.fuzz, "fuzz", 0, "send malformed input to every port for this time")
+	flag.IntVar(&o.rate, "rate", 200, "most inputs per second of each fuzzer")
+	flag.BoolVar(&o.optional, "if-possible", false, "succeed with a message if this machine cannot run the trials")
 	flag.BoolVar(&o.verbose, "v", false, "print each step")
 	flag.Parse()
 	return o
@@ -70,8 +82,11 @@ func run() (err error) {
 	// The network and the disks exist only for this process and its children.
 	const inside = "SPOOR_TRIALS_INSIDE"
 	if os.Getenv(inside) == "" {
-		if os.Geteuid() != 0 {
-			return errors.New("creating machines needs root")
+		if err := possible(); err != nil && o.optional {
+			fmt.Println("The trials are skipped:", err)
+			return nil
+		} else if err != nil {
+			return err
 		}
 		self := exec.Command("/proc/self/exe", os.Args[1:]...)
 		self.Env = append(os.Environ(), inside+"=1")
@@ -97,11 +112,16 @@ func run() (err error) {
 	if t.binary, err = filepath.Abs(t.binary); err != nil {
 		return err
 	}
-	if err := build(o.source, t.binary); err != nil {
+	if t.keep = filepath.Dir(t.binary); o.built != "" {
+		t.binary, err = filepath.Abs(o.built)
+	} else {
+		err = build(o.source, t.binary)
+	}
+	if err != nil {
 		return err
 	}
 	if o.from != "" {
-		t.old = t.binary + "-" + o.from
+		t.old = filepath.Join(t.keep, "spoor-"+o.from)
 		if err := buildCommit(o.source, o.from, t.old); err != nil {
 			return err
 		}
@@ -109,23 +129,67 @@ func run() (err error) {
 	if t.network, err = newNetwork(); err != nil {
 		return err
 	}
-	switch {
-	case o.sizes > 0:
-		w, err := t.world("sizes", 0)
-		if err != nil {
-			return err
-		}
-		defer w.close()
-		return grow(ctx, w, o.sizes)
-	case o.days > 0:
-		w, err := t.world("year", 0)
-		if err != nil {
-			return err
-		}
-		defer w.close()
-		return simulate(ctx, w, &o)
+	name, trial := t.single(ctx)
+	if trial == nil {
+		return t.tell(ctx)
 	}
-	return t.tell(ctx)
+	w, err := t.world(name, t.clients)
+	if err != nil {
+		return err
+	}
+	w.plainDisks = true
+	err = trial(w)
+	if err = errors.Join(err, w.close()); err != nil {
+		return fmt.Errorf("%s with seed %d FAILED: %w\n  logs and data: %s", name, o.seed, err, w.dir)
+	}
+	remove(w.dir)
+	return nil
+}
+
+// possible says why this machine cannot run the trials.
+func possible() error {
+	if os.Geteuid() != 0 {
+		return errors.New("creating machines needs root")
+	}
+	if err := sh(`unshare --net --mount sh -ec 'mount -t tmpfs none /run; ip netns add probe; nsenter --net=/run/netns/probe ip tuntap add mode tap; : <>/dev/fuse'`); err != nil {
+		return fmt.Errorf("creating machines needs iproute2, namespaces, /dev/net/tun and /dev/fuse: %w", err)
+	}
+	return nil
+}
+
+// single returns the trial that the options choose instead of random stories, or nil.
+func (t *trials) single(ctx context.Context) (name string, trial func(*world) error) {
+	r := rand.New(rand.NewPCG(t.seed, 0))
+	story := func(s step, rest time.Duration) (string, func(*world) error) {
+		return s.name, func(w *world) error {
+			w.rest = rest
+			w.offloads = t.outage > 0
+			result, err := w.play(ctx, r, []step{s}, t.nodes)
+			if err == nil {
+				fmt.Printf("%s %d: %s\n", s.name, t.seed, result)
+			}
+			return err
+		}
+	}
+	switch {
+	case t.sizes > 0:
+		return "sizes", func(w *world) error { return grow(ctx, w, t.sizes) }
+	case t.gigabytes > 0:
+		return "volume", func(w *world) error { return fill(ctx, w, t.gigabytes) }
+	case t.days > 0:
+		return "year", func(w *world) error { return simulate(ctx, w, &t.options) }
+	case t.attack:
+		return "attack", func(w *world) error { return attack(ctx, w) }
+	case t.fuzz > 0:
+		return "fuzz", func(w *world) error { return fuzz(ctx, w, &t.options) }
+	case t.kills > 0:
+		return story(killOften(t.kills), 400*time.Millisecond)
+	case t.outage > 0:
+		return story(storeAway(t.outage), 5*time.Second)
+	case t.soak > 0:
+		return story(soak(t.soak, t.charts), time.Second)
+	}
+	return "", nil
 }
 
 // trials are what all stories have in common.
@@ -137,7 +201,7 @@ type trials struct {
 }
 
 func (t *trials) world(name string, clients int) (*world, error) {
-	dir := filepath.Join(filepath.Dir(t.binary), name)
+	dir := filepath.Join(t.keep, name)
 	remove(dir) // of an earlier run
 	w := newWorld(dir, t.binary, t.network, clients)
 	w.say = func(format string, args ...any) {
@@ -151,7 +215,9 @@ func (t *trials) world(name string, clients int) (*world, error) {
 // chosen returns the steps that may happen.
 func (t *trials) chosen() (chosen []step, err error) {
 	if t.only == "" {
-		return steps(), nil
+		return slices.DeleteFunc(steps(), func(s step) bool {
+			return s.name == "clock" && t.built != "" || s.name == "store-away" && s3Server() == ""
+		}), nil
 	}
 	for _, name := range strings.Split(t.only, ",") {
 		i := slices.IndexFunc(steps(), func(s step) bool { return s.name == name })
@@ -189,9 +255,11 @@ func (t *trials) tell(ctx context.Context) error {
 			half := len(plot) / 2
 			plot = slices.Concat(earlier(plot[:half]), []step{{"upgrade", upgrade}}, plot[half:])
 		}
+		needsStore := slices.ContainsFunc(plot, func(s step) bool { return strings.Contains(s.name, "store-away") })
+		w.offloads = w.old == "" && (needsStore || story%2 == 0 && t.only == "" && s3Server() != "")
 		at := time.Now()
 		result, err := w.play(ctx, r, plot, t.nodes)
-		w.close()
+		err = errors.Join(err, w.close())
 		switch took := time.Since(at).Round(time.Second); {
 		case ctx.Err() != nil:
 			return errors.New("interrupted")
@@ -212,6 +280,9 @@ func (t *trials) tell(ctx context.Context) error {
 
 // simulate lets time pass for one server.
 func simulate(ctx context.Context, w *world, o *options) error {
+	if o.built != "" {
+		return errors.New("-days sets the clock; leave out -binary")
+	}
 	began := time.Now()
 	weeks, err := liveYear(ctx, w, rand.New(rand.NewPCG(o.seed, 0)), time.Date(2027, 9, 1, 0, 0, 0, 0, time.UTC), o.days)
 	for _, m := range weeks {
@@ -219,11 +290,11 @@ func simulate(ctx context.Context, w *world, o *options) error {
 			m.at.Format(time.DateOnly), m.memory/1e6, m.disk/1e6, m.files, m.goroutines, m.write, m.query)
 	}
 	if err != nil {
-		return fmt.Errorf("seed %d: %w; logs and data: %s", o.seed, err, w.dir)
+		return err
 	}
 	fmt.Printf("%d days in %s: all results as expected\n", o.days, time.Since(began).Round(time.Second))
 	if o.charts != "" {
-		return draw(o.charts, weeks)
+		return draw(o.charts, "year", func(at time.Time) string { return at.Format("Jan 2006") }, weeks)
 	}
 	return nil
 }

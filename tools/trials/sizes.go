@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"spoor/server/auth"
 )
 
 // A size is an unusual amount of something, and questions that it could make slow or wrong.
@@ -24,7 +26,7 @@ type size struct {
 }
 
 // maxKeys is how many keys a server accepts, less the one that the trials use.
-const maxKeys = 9999
+const maxKeys = auth.MaxKeys - 1
 
 var firstOfMay = time.Date(2026, 5, 1, 0, 0, 0, 0, time.UTC)
 
@@ -109,7 +111,7 @@ func sizes() []size {
 		}, func(ctx context.Context, m *machine, _ int) error {
 			return m.answer(ctx, http.MethodGet, "/api/boards", "")
 		}},
-		{"10,000 keys", func(ctx context.Context, m *machine, _ int) error {
+		{"20,000 keys", func(ctx context.Context, m *machine, _ int) error {
 			return each(maxKeys, func(i int) error {
 				_, err := m.ask(ctx, http.MethodPost, "/api/keys", fmt.Sprintf(`{"kind":"write","source":"s%d","name":"key %d"}`, i, i))
 				return err
@@ -122,7 +124,7 @@ func sizes() []size {
 				return fmt.Sprintf(`{"eventName":"asked","userId":"q%d","properties":{"sku":"sku-%d"}`, i%9999, i%1000)
 			})
 		}, func(ctx context.Context, m *machine, _ int) error {
-			return each(100, func(i int) error {
+			return together(100, 100, func(i int) error {
 				for {
 					err := m.answer(ctx, http.MethodPost, "/api/query?cache=off", fmt.Sprintf("trend count of any[properties.sku != \"%d\"] every day from 2026-05-01 to 2026-06-01", i))
 					if no := (*refusal)(nil); errors.As(err, &no) && no.status == http.StatusTooManyRequests {
@@ -137,11 +139,14 @@ func sizes() []size {
 }
 
 // each calls f for the numbers below n, from several goroutines. It returns the first error.
-func each(n int, f func(i int) error) error {
+func each(n int, f func(i int) error) error { return together(16, n, f) }
+
+// together is each with a number of goroutines.
+func together(goroutines, n int, f func(i int) error) error {
 	var next atomic.Int64
 	var running sync.WaitGroup
 	var first atomic.Pointer[error]
-	for range 16 {
+	for range goroutines {
 		running.Go(func() {
 			for i := int(next.Add(1)) - 1; i < n && first.Load() == nil; i = int(next.Add(1)) - 1 {
 				if err := f(i); err != nil {
@@ -249,6 +254,9 @@ func (w *world) growBy(ctx context.Context, number int, name string, s size, sca
 
 // peakMemory returns the most memory that the server has ever used, in bytes.
 func (m *machine) peakMemory() (bytes int) {
+	if m.server == nil {
+		return 0
+	}
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.server.Process.Pid))
 	if err != nil {
 		return 0

@@ -3,7 +3,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +38,10 @@ func steps() []step {
 		{"restart", rollingRestart},
 		{"transfer", transfer},
 		{"replace", replace},
+		{"resize", resize},
+		{"compare", compare},
+		killOften(10),
+		storeAway(20 * time.Second),
 		{"damage", damage},
 		{"restore", restore},
 		{"certificates", certificates},
@@ -44,14 +51,11 @@ func steps() []step {
 	}
 }
 
-// earlier returns the steps that an earlier version can take: all but those with experiments.
-func earlier(plot []step) (possible []step) {
-	for _, s := range plot {
-		if !strings.Contains(s.name, "shares") {
-			possible = append(possible, s)
-		}
-	}
-	return possible
+// earlier returns the steps that an earlier version can take. It has no experiments and no journal of deletions, and cannot
+// compare replicas while people are deleted.
+func earlier(plot []step) []step {
+	newer := regexp.MustCompile("shares|restore|compare|damage")
+	return slices.DeleteFunc(slices.Clone(plot), func(s step) bool { return newer.MatchString(s.name) })
 }
 
 // both lets two steps happen at the same time.
@@ -112,11 +116,94 @@ func crash(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	return fmt.Sprintf("killed %s for %s", names(victims), d), nil
 }
 
+// killOften kills servers without waiting until the cluster has recovered: during starts, elections and state transfers.
+func killOften(kills int) step {
+	return step{"kills", func(ctx context.Context, w *world, r *rand.Rand) (string, error) {
+		leaders := 0
+		for i := 1; i <= kills && ctx.Err() == nil; i++ {
+			m := w.pick(r)
+			var s clusterStatus
+			if m.get(ctx, http.MethodGet, "/api/cluster", "", &s) == nil && s.Leader == m.name() {
+				leaders++
+			}
+			m.working.Lock()
+			err := errors.Join(m.end(syscall.SIGKILL), m.start())
+			m.working.Unlock()
+			pause(ctx, time.Duration(r.IntN(2000))*time.Millisecond)
+			if err == nil && i%20 == 0 {
+				w.say("%d kills", i)
+				err = w.settle(ctx, 2*time.Minute)
+			}
+			if err != nil {
+				return fmt.Sprintf("kill %d", i), err
+			}
+		}
+		return fmt.Sprintf("%d kills, %d of a leader", kills, leaders), nil
+	}}
+}
+
+// retry repeats what another step can disturb, until it works or the time is over.
+func retry(ctx context.Context, within time.Duration, f func() error) error {
+	for began := time.Now(); ; pause(ctx, 300*time.Millisecond) {
+		if err := f(); err == nil || ctx.Err() != nil || time.Since(began) > within {
+			return err
+		}
+	}
+}
+
+// tangle lets people share devices, and deletes their data in every way. The ledgers know nothing of these events.
+func (w *world) tangle(ctx context.Context, r *rand.Rand) {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	for range 100 {
+		user, device := fmt.Sprintf("tangled-%d", r.IntN(12)), fmt.Sprintf("shared-%d", r.IntN(20))
+		ids := oneOf(r, fmt.Sprintf(`"userId":%q,`, user), "") + fmt.Sprintf(`"anonymousId":%q`, device)
+		path, body := "/api/events", fmt.Sprintf(`{"eventName":"tangled",%s,"properties":{"a":%d,"b":"text"}}`, ids, r.IntN(3))
+		switch r.IntN(8) {
+		case 0:
+			path, body = "/api/identify", fmt.Sprintf(`{%s,"traits":{"a":%d}}`, ids, r.IntN(3))
+		case 1:
+			path, body = "/api/erasures", oneOf(r,
+				fmt.Sprintf(`{"kind":%q,"user":%q}`, oneOf(r, "person", "allow", "history", "unlink"), user),
+				fmt.Sprintf(`{"kind":"anonymise","user":%q,"fields":["properties.b"]}`, user),
+				oneOf(r, `{"kind":"events","events":["tangled"],"where":"a = 1"}`, `{"kind":"field","events":["tangled"],"fields":["properties.a"]}`))
+		}
+		_, _ = w.pick(r).ask(ctx, http.MethodPost, path, body) // whatever the outcome, it must be the same on all nodes
+	}
+}
+
+// compare checks the replicas while people are deleted, and only one has removed them from its files.
+// A node may be away for a while, but none may differ.
+func compare(ctx context.Context, w *world, r *rand.Rand) (string, error) {
+	release, err := w.alone(ctx)
+	defer release()
+	if err != nil {
+		return "compare", err
+	}
+	w.tangle(ctx, r)
+	if text, err := compact(ctx, w, r); err != nil {
+		return text, err
+	}
+	var differs error
+	err = retry(ctx, 90*time.Second, func() error {
+		err := w.spoor(ctx, "cluster", "verify", "--json", "--server", w.pick(r).url(), "--key", adminKey)
+		if err != nil && strings.Contains(err.Error(), `"different"`) {
+			differs = err
+		}
+		return err
+	})
+	return "compared the replicas", errors.Join(differs, err)
+}
+
 // pauseServer stops a process for a while. It believes that no time has passed.
 func pauseServer(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	m := w.pick(r)
 	m.signal(syscall.SIGSTOP)
 	d := some(ctx, r, 20)
+	if r.IntN(4) == 0 {
+		pause(ctx, time.Minute-d)
+		d = time.Minute
+	}
 	m.signal(syscall.SIGCONT)
 	return fmt.Sprintf("paused %s for %s", m.name(), d), nil
 }
@@ -192,7 +279,7 @@ func rollingRestart(ctx context.Context, w *world, _ *rand.Rand) (string, error)
 		if err := m.change(m.binary); err != nil {
 			return "restart", err
 		}
-		if err := w.settle(ctx, time.Minute); err != nil {
+		if err := w.settle(ctx, 2*time.Minute); err != nil {
 			return "restarted " + m.name(), err
 		}
 	}
@@ -254,7 +341,7 @@ func replace(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	m := w.pick(r)
 	m.working.Lock()
 	defer m.working.Unlock()
-	if err := w.drop(ctx, m); err != nil {
+	if err := errors.Join(m.end(syscall.SIGKILL), w.drop(ctx, m)); err != nil {
 		return "remove " + m.name(), err
 	}
 	n, err := w.add(ctx)
@@ -264,22 +351,48 @@ func replace(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	return fmt.Sprintf("replaced %s by %s", m.name(), n.name()), w.settle(ctx, 90*time.Second)
 }
 
-func (w *world) drop(ctx context.Context, m *machine) error {
-	if err := m.end(syscall.SIGKILL); err != nil {
-		return err
+// resize adds two machines, and removes two while they run, which may include the leader.
+func resize(ctx context.Context, w *world, r *rand.Rand) (string, error) {
+	release, err := w.alone(ctx)
+	defer release()
+	if err != nil {
+		return "resize", err
 	}
-	w.forget(m)
-	var err error
-	for range 100 { // while the others choose a leader
-		if err = w.spoor(ctx, "cluster", "remove", m.name(), "--server", w.all()[0].url(), "--key", adminKey); err == nil {
-			break
+	var added, removed []*machine
+	for range 2 {
+		m, err := w.add(ctx)
+		if err != nil {
+			return "add a node", err
 		}
-		pause(ctx, 300*time.Millisecond)
+		added = append(added, m)
 	}
+	for range 2 {
+		if err := w.settle(ctx, 2*time.Minute); err != nil {
+			return "added " + names(added), err
+		}
+		m := w.pick(r)
+		if err := w.drop(ctx, m); err != nil {
+			return "remove " + m.name(), err
+		}
+		removed = append(removed, m)
+	}
+	return fmt.Sprintf("added %s, removed %s", names(added), names(removed)), nil
+}
+
+// drop removes a machine from the cluster, and ends it.
+func (w *world) drop(ctx context.Context, m *machine) error {
+	w.forget(m)
+	err := retry(ctx, 90*time.Second, func() error { // while the others choose a leader
+		_, err := w.all()[0].ask(ctx, http.MethodDelete, "/api/cluster/nodes/"+m.name(), "")
+		if statusOf(err) == http.StatusNotFound { // an attempt without a response has worked
+			return nil
+		}
+		return err
+	})
 	return errors.Join(err, m.close())
 }
 
-// damage changes one byte of a machine that is down. The server must notice it: it repairs itself or refuses to start.
+// damage changes one byte of a machine that is down, or deletes a file. The server must notice it: it repairs itself or refuses to start.
 func damage(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	release, err := w.alone(ctx)
 	defer release()
@@ -329,22 +442,26 @@ func damage(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	}
 	name, _ := filepath.Rel(root, file)
 	text := fmt.Sprintf("damaged byte %d of %s of %s", at, name, m.name())
+	if r.IntN(4) == 0 && strings.HasPrefix(name, "store/") {
+		text = fmt.Sprintf("deleted %s of %s", name, m.name())
+		remove(file)
+	}
 	if err := m.start(); err != nil {
 		return text, err
 	}
-	if w.settle(ctx, 15*time.Second) == nil {
-		// The replicas are compared, and the damaged one is rebuilt. The first comparison fails if it finds something, and
-		// each needs a moment in which nobody is deleted.
-		w.deleting.Lock()
-		defer w.deleting.Unlock()
-		for range 20 {
-			if err = w.spoor(ctx, "cluster", "verify", "--server", w.pick(r).url(), "--key", adminKey); err == nil {
-				return text, nil
-			}
-			w.say("%s: %v", text, err)
-			pause(ctx, 500*time.Millisecond)
-		}
+	repairs := strings.HasPrefix(name, "store/") // a damaged log needs an operator
+	within := 15 * time.Second
+	if repairs {
+		within = 2 * time.Minute
+	}
+	if err = w.settle(ctx, within); err != nil && repairs {
 		return text, err
+	}
+	if err == nil {
+		// The replicas are compared, and the damaged one is rebuilt. The first comparison fails if it finds something.
+		return text, retry(ctx, 2*time.Minute, func() error {
+			return w.spoor(ctx, "cluster", "verify", "--server", w.pick(r).url(), "--key", adminKey)
+		})
 	}
 	if err := w.drop(ctx, m); err != nil { // an operator reads the log and replaces the node
 		return text, err
@@ -356,7 +473,8 @@ func damage(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	return text + ", replaced it by " + n.name(), w.settle(ctx, 90*time.Second)
 }
 
-// restore backs up a machine under load, and compares a new server from the backup with what was confirmed before.
+// restore backs up a machine under load, lets the cluster move on, and restores that moment on another machine. It must
+// have the events from before the backup, none from after it, and nobody who was deleted until the restore.
 func restore(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	release, err := w.alone(ctx)
 	defer release()
@@ -364,30 +482,45 @@ func restore(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 		return "restore", err
 	}
 	m := w.pick(r)
-	m.working.Lock() // it must run meanwhile
-	defer m.working.Unlock()
-	if err := m.ready(ctx); err != nil {
-		return "restore", err
-	}
-	before, _ := w.totals()
 	backup := fmt.Sprintf("b%d", r.IntN(3))
-	if err := w.spoor(ctx, "backup", "--to", backup, "--server", m.url(), "--key", adminKey); err != nil {
+	var before []*ledger
+	if err := retry(ctx, 2*time.Minute, func() error {
+		before = w.promised()
+		return w.spoor(ctx, "backup", "--to", backup, "--server", m.url(), "--key", adminKey)
+	}); err != nil {
 		return "back up " + m.name(), err
 	}
-	_, after := w.totals()
-	target := filepath.Join(w.dir, "restored")
-	defer remove(target)
-	if err := w.spoor(ctx, append([]string{"restore", "--from", filepath.Join(m.disk.path, "backups", backup), "--data", target}, m.encryption()...)...); err != nil {
-		return "restore the backup of " + m.name(), err
+	after := w.promised()
+	text := fmt.Sprintf("restored %s elsewhere as it was %s before", m.name(), some(ctx, r, 5))
+	deleted := w.promised()
+	var latest struct{ Journal string }
+	b, err := w.insist(ctx, r, http.MethodGet, "/api/erasures/journal?consistency=linearizable", "")
+	if err = cmp.Or(err, json.Unmarshal(b, &latest)); err != nil {
+		return text, err
 	}
-	count, err := countAlone(ctx, m, target)
+	other, err := newMachine(&world{dir: w.dir, binary: w.binary, plainDisks: true}, here)
 	if err != nil {
-		return "start the backup of " + m.name(), err
+		return text, err
 	}
-	if count < before || count > after {
-		return "restore", fmt.Errorf("the backup has %d events; %d were confirmed before it, %d sent until its end", count, before, after)
+	other.flags = m.encryption()
+	deletions := filepath.Join(other.dir, "deletions")
+	if err := os.WriteFile(deletions, []byte(latest.Journal), 0o600); err != nil {
+		return text, err
 	}
-	return fmt.Sprintf("restored a backup of %s elsewhere", m.name()), nil
+	remove(other.data())
+	if err := w.spoor(ctx, append([]string{
+		"restore", "--from", filepath.Join(m.disk.files, "backups", backup), "--deletions", deletions, "--data", other.data(), "--node-id", other.name(),
+	}, m.encryption()...)...); err != nil {
+		return text, err
+	}
+	for i, now := range w.promised() {
+		before[i].sent = after[i].sent
+		for n := range before[i].leavers {
+			before[i].leavers[n].gone = deleted[i].leavers[n].gone
+			before[i].leavers[n].leaves = now.leavers[n].leaves
+		}
+	}
+	return text, errors.Join(other.start(), other.ready(ctx), other.checkEvents(ctx, before), other.close())
 }
 
 // certificates renews the certificates of all nodes while they run.

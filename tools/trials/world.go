@@ -29,6 +29,12 @@ type world struct {
 	ledgers []*ledger
 	flags   atomic.Bool // the experiment exists
 
+	plainDisks bool          // disks cannot fail, and need no processor time
+	rest       time.Duration // longest pause of a client between requests
+	offloads   bool          // old days are in an object store
+	objects    *objectStore  // nil unless it offloads
+	more       []string      // flags of every node
+
 	counted, counting atomic.Int64 // changes of the shared counter that are confirmed, and those in doubt
 	first             int          // machine that others join through
 
@@ -38,14 +44,13 @@ type world struct {
 
 	// Somebody who destroys data holds this, so that a majority always has everything.
 	destroying sync.Mutex
-	deleting   sync.RWMutex // people leave while they hold it for reading
 	say        func(format string, args ...any)
 }
 
 func newWorld(dir, binary string, network *network, clients int) *world {
-	w := &world{dir: dir, binary: binary, network: network, first: 1}
+	w := &world{dir: dir, binary: binary, network: network, first: 1, rest: 60 * time.Millisecond}
 	for i := range clients {
-		w.ledgers = append(w.ledgers, &ledger{number: i, variants: map[string]string{}, delayed: map[int]bool{}, lastWrite: time.Now()})
+		w.ledgers = append(w.ledgers, &ledger{number: i, variants: map[string]string{}, delayed: map[int]bool{}})
 	}
 	return w
 }
@@ -68,6 +73,10 @@ func (w *world) add(ctx context.Context) (*machine, error) {
 		"--raft", address(number) + ":7490",
 		"--peer-cert", filepath.Join(certs, m.name()+".pem"), "--peer-key", filepath.Join(certs, m.name()+".key"), "--peer-ca", filepath.Join(certs, "ca.pem"),
 	}
+	m.flags = append(m.flags, w.more...)
+	if m.memory, err = newMemoryLimit(m.name()); err != nil && number == 1 {
+		fmt.Println("The nodes run without a memory limit:", err)
+	}
 	if w.first != number {
 		m.flags = append(m.flags, "--join", fmt.Sprintf("http://%s:7480", address(w.first)), "--join-token", adminKey)
 	}
@@ -87,7 +96,7 @@ func (w *world) add(ctx context.Context) (*machine, error) {
 
 // spoor runs a command of an operator.
 func (w *world) spoor(ctx context.Context, args ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, w.binary, args...).CombinedOutput()
 	if err != nil {
@@ -162,7 +171,7 @@ func (w *world) settled(ctx context.Context) error {
 		if s.Leader == "" || well != len(all) || len(s.Nodes) != len(all) {
 			return fmt.Errorf("%s says %+v", m.name(), s)
 		}
-		if _, err := m.ask(ctx, http.MethodPost, "/api/query?consistency=linearizable", "trend count of any"); err != nil {
+		if _, err := m.ask(ctx, http.MethodPost, "/api/query?consistency=linearizable", "trend count of any last 1d"); err != nil {
 			return fmt.Errorf("%s: %w", m.name(), err)
 		}
 	}
@@ -181,15 +190,34 @@ func (r result) String() string {
 		r.events, r.left, r.settings, r.variants, r.silence.Seconds(), strings.Join(r.steps, "; "))
 }
 
+// found starts a cluster.
+func (w *world) found(ctx context.Context, nodes int) (err error) {
+	if w.offloads {
+		if w.objects, err = newObjectStore(w); err != nil {
+			return err
+		}
+	}
+	for i := range nodes {
+		m, err := w.add(ctx)
+		if err == nil {
+			err = w.settle(ctx, time.Minute)
+		}
+		if err == nil && i == 0 && w.offloads {
+			err = w.objects.offloadHistory(ctx, m)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // play starts a cluster and its clients, lets the steps happen, and checks every promise on every machine.
 func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int) (result result, err error) {
-	for range nodes {
-		if _, err := w.add(ctx); err != nil {
-			return result, err
-		}
-		if err := w.settle(ctx, time.Minute); err != nil {
-			return result, err
-		}
+	// Deleted data leaves files and logs while the story lasts, so nodes that were away need a state transfer.
+	w.more = append(w.more, "--erase-within", max(300*w.rest, time.Minute).String())
+	if err := w.found(ctx, nodes); err != nil {
+		return result, err
 	}
 	if w.old == "" { // earlier versions have no experiments
 		if err := w.experiment(ctx, r); err != nil {
@@ -207,14 +235,19 @@ func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int)
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		running.Go(func() {
 			if err := f(clients, own); err != nil {
+				w.say("%v", err)
 				failures <- err
 			}
 		})
 	}
 	for _, l := range w.ledgers {
+		l.lastWrite = time.Now()
 		run(func(ctx context.Context, r *rand.Rand) error { return l.send(ctx, w, r) })
 	}
 	run(w.askQuestions)
+	if w.offloads {
+		run(w.objects.askAboutHistory)
+	}
 	run(func(ctx context.Context, _ *rand.Rand) error { // what systemd does
 		for ctx.Err() == nil {
 			for _, m := range w.all() {
@@ -262,6 +295,7 @@ func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int)
 		result.settings += l.setting
 		result.variants += len(l.variants)
 	}
+	w.say("checking %d events and %d deleted people", result.events, result.left)
 	return result, w.finish(ctx)
 }
 
@@ -294,31 +328,52 @@ func (w *world) finish(ctx context.Context) error {
 	if err := w.settle(ctx, time.Minute); err != nil {
 		return err
 	}
-	for _, m := range w.all() {
-		if err := errors.Join(w.check(ctx, m), w.checkShared(ctx, m)); err != nil {
-			return fmt.Errorf("%s: %w", m.name(), err)
+	if err := w.onAll(func(m *machine) error { return errors.Join(w.check(ctx, m), w.checkShared(ctx, m)) }); err != nil {
+		return err
+	}
+	w.say("every node agrees with the ledgers")
+	if w.offloads {
+		if err := w.objects.check(ctx); err != nil {
+			return err
 		}
 	}
+	return w.verify(ctx)
+}
+
+// verify compares the replicas, ends them, and reads their files.
+func (w *world) verify(ctx context.Context) error {
 	if err := w.spoor(ctx, "cluster", "verify", "--server", w.all()[0].url(), "--key", adminKey); err != nil {
 		return err
 	}
-	for _, m := range w.all() {
+	return w.onAll(func(m *machine) error {
 		if err := m.end(syscall.SIGTERM); err != nil {
 			return err
 		}
-		if err := w.spoor(ctx, append([]string{"verify", "--data", m.data()}, m.encryption()...)...); err != nil {
-			return err
-		}
-	}
-	return nil
+		return w.spoor(ctx, append([]string{"verify", "--data", m.data()}, m.encryption()...)...)
+	})
 }
 
-// close ends everything that is left.
-func (w *world) close() {
+// onAll calls f with all machines at the same time.
+func (w *world) onAll(f func(*machine) error) error {
+	all := w.all()
+	return each(len(all), func(i int) error {
+		if err := f(all[i]); err != nil {
+			return fmt.Errorf("%s: %w", all[i].name(), err)
+		}
+		return nil
+	})
+}
+
+// close ends everything that is left. It returns an error if a server has panicked or run out of memory.
+func (w *world) close() (err error) {
 	for _, m := range w.all() {
-		_ = m.close()
+		err = errors.Join(err, m.close())
+	}
+	if w.objects != nil {
+		w.objects.kill()
 	}
 	w.network.heal()
+	return err
 }
 
 func remove(dir string) { _ = os.RemoveAll(dir) }

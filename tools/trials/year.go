@@ -10,15 +10,10 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
-
-	"spoor/server/reports/chart"
 )
 
 // year is a year in the life of one server. Its clock goes forward by a day at a time, from before a leap day until after it.
@@ -51,14 +46,6 @@ const (
 	keptDays = 40 // of events that expire
 	homeZone = "Europe/Berlin"
 )
-
-// A measure is what the server needs, once a week.
-type measure struct {
-	at                time.Time
-	memory, disk      float64 // bytes
-	files, goroutines float64
-	write, query      float64 // slowest of the week, in milliseconds
-}
 
 // liveYear simulates days from first on. It returns what the server needed.
 func liveYear(ctx context.Context, w *world, r *rand.Rand, first time.Time, days int) ([]measure, error) {
@@ -261,9 +248,11 @@ func (y *year) endOfWeek(ctx context.Context, today time.Time, week *measure) er
 			return fmt.Errorf("%d views of %s are there after %d days", got[day], day, age)
 		}
 	}
-	if err := y.measure(ctx, today, week); err != nil {
+	week.at = today
+	if err := y.measure(ctx, week); err != nil {
 		return err
 	}
+	y.measures = append(y.measures, *week)
 	return y.w.spoor(ctx, "backup", "--to", "weekly", "--server", y.url(), "--key", adminKey)
 }
 
@@ -317,72 +306,6 @@ func (y *year) newMonth(ctx context.Context, today time.Time) error {
 			continue
 		}
 		if err := y.tryKey(ctx, k.key.Key, k.status); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (y *year) measure(ctx context.Context, today time.Time, week *measure) error {
-	b, err := y.ask(ctx, http.MethodGet, "/metrics", "")
-	if err != nil {
-		return err
-	}
-	week.at = today
-	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", y.server.Process.Pid))
-	if err != nil {
-		return err
-	}
-	week.files = float64(len(files))
-	for _, line := range strings.Split(string(b), "\n") {
-		name, value, _ := strings.Cut(line, " ")
-		number, _ := strconv.ParseFloat(value, 64)
-		switch name {
-		case "go_goroutines":
-			week.goroutines = number
-		case "process_resident_memory_bytes":
-			week.memory = number
-		}
-	}
-	err = filepath.Walk(filepath.Join(y.disk.files, "data"), func(_ string, info os.FileInfo, err error) error {
-		if err == nil {
-			week.disk += float64(info.Size())
-		}
-		return nil // files come and go
-	})
-	y.measures = append(y.measures, *week)
-	return err
-}
-
-// draw writes a chart of each measure.
-func draw(dir string, weeks []measure) error {
-	whole := func(unit string) func(float64) string {
-		return func(v float64) string { return strings.TrimSpace(strconv.FormatFloat(v, 'f', -1, 64) + " " + unit) }
-	}
-	for _, c := range []struct {
-		name, unit string
-		value      func(measure) float64
-	}{
-		{"memory", "MB", func(m measure) float64 { return m.memory / 1e6 }},
-		{"disk", "MB", func(m measure) float64 { return m.disk / 1e6 }},
-		{"files", "", func(m measure) float64 { return m.files }},
-		{"goroutines", "", func(m measure) float64 { return m.goroutines }},
-		{"write", "ms", func(m measure) float64 { return m.write }},
-		{"query", "ms", func(m measure) float64 { return m.query }},
-	} {
-		picture := chart.Chart{Format: whole(c.unit), Lines: []chart.Line{{Color: chart.Palette[0]}}}
-		for _, m := range weeks {
-			picture.Labels = append(picture.Labels, m.at.Format("Jan 2006"))
-			picture.Lines[0].Values = append(picture.Lines[0].Values, c.value(m))
-		}
-		b, err := picture.PNG()
-		if err != nil {
-			return err
-		}
-		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return err
-		}
-		if err := os.WriteFile(filepath.Join(dir, "year-"+c.name+".png"), b, 0o644); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,195 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// soakMeasures is how often a soak measures each node.
+const soakMeasures = 60
+
+// soak adds the traffic of a shop, its analysts and its operator to that of the ledgers. No request may fail, and what the
+// nodes need must stay flat.
+func soak(length time.Duration, charts string) step {
+	return step{"soak", func(ctx context.Context, w *world, r *rand.Rand) (string, error) {
+		s := &shop{w: w, writes: map[*machine][]float64{}, queries: map[*machine][]float64{}}
+		if err := errors.Join(
+			w.pick(r).answer(ctx, http.MethodPut, "/api/metrics/events", `{"query":"trend count of any every 1m"}`),
+			w.pick(r).answer(ctx, http.MethodPut, "/api/alerts/quiet", `{"title":"Quiet","query":"trend count of any last 15m","condition":{"type":"below","value":1}}`),
+			s.visit(ctx, w.pick(r), r), w.settle(ctx, time.Minute)); err != nil {
+			return "soak", err
+		}
+		traffic, stop := context.WithCancel(ctx)
+		s.repeat(traffic, r, 100*time.Millisecond, s.visit)
+		s.repeat(traffic, r, time.Second, s.analyze)
+		s.repeat(traffic, r, 10*time.Second, watchLive)
+		s.repeat(traffic, r, length/7, s.operate)
+		began := time.Now()
+		nodes := make([][]measure, len(w.all()))
+		for i := range time.Duration(soakMeasures) {
+			pause(ctx, time.Until(began.Add((i+1)*length/soakMeasures)))
+			for n, m := range w.all() {
+				nodes[n] = append(nodes[n], s.measure(ctx, m))
+			}
+		}
+		stop()
+		s.running.Wait()
+		if charts != "" && ctx.Err() == nil {
+			s.note(draw(charts, "soak", func(at time.Time) string { return fmt.Sprintf("%.0f min", at.Sub(began).Minutes()) }, nodes...))
+		}
+		for _, measures := range nodes {
+			s.note(flat(measures))
+		}
+		return fmt.Sprintf("%s with %d more events, %d queries, and %d backups and comparisons", length, s.events, s.asked, s.operated), s.failed
+	}}
+}
+
+// flat compares the last quarter of the measures with the second one, by when caches are warm.
+func flat(measures []measure) error {
+	quarter := len(measures) / 4
+	for name, value := range map[string]func(measure) float64{
+		"memory":     func(m measure) float64 { return m.memory },
+		"open files": func(m measure) float64 { return m.files },
+		"goroutines": func(m measure) float64 { return m.goroutines },
+	} {
+		var early, late float64
+		for i := range quarter {
+			early += value(measures[quarter+i])
+			late += value(measures[3*quarter+i])
+		}
+		if late > 1.5*early {
+			return fmt.Errorf("%s grew by %.0f%%", name, 100*(late/early-1))
+		}
+	}
+	return nil
+}
+
+// A shop is the traffic of a soak.
+type shop struct {
+	w                       *world
+	running                 sync.WaitGroup
+	events, asked, operated int // each belongs to one goroutine
+
+	mu              sync.Mutex
+	writes, queries map[*machine][]float64 // milliseconds, since the last measure
+	failed          error                  // the first one
+}
+
+func (s *shop) note(err error) {
+	if err == nil {
+		return
+	}
+	s.w.say("%v", err)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.failed = cmp.Or(s.failed, err)
+}
+
+// repeat calls f with random machines until ctx ends.
+func (s *shop) repeat(ctx context.Context, r *rand.Rand, every time.Duration, f func(context.Context, *machine, *rand.Rand) error) {
+	own := rand.New(rand.NewPCG(r.Uint64(), 0))
+	s.running.Go(func() {
+		for pause(ctx, every); ctx.Err() == nil; pause(ctx, every) {
+			if err := f(ctx, s.w.pick(own), own); ctx.Err() == nil {
+				s.note(err)
+			}
+		}
+	})
+}
+
+// post sends a request, again if the server asks for it, and adds the whole time to latencies.
+func (s *shop) post(ctx context.Context, m *machine, latencies map[*machine][]float64, path, body string) (err error) {
+	began := time.Now()
+	_ = retry(ctx, time.Minute, func() error {
+		_, err = m.wait(ctx, http.MethodPost, path, body)
+		if status := statusOf(err); status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests {
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("%s %.100s: %w", path, body, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	latencies[m] = append(latencies[m], time.Since(began).Seconds()*1000)
+	return nil
+}
+
+// visit sends what somebody does in the shop. Some sign in.
+func (s *shop) visit(ctx context.Context, m *machine, r *rand.Rand) error {
+	visitor := r.IntN(20_000)
+	var b strings.Builder
+	for i := range 3 + r.IntN(20) {
+		s.events++
+		fmt.Fprintf(&b, `{"eventId":"shop-%d","eventName":%q,"anonymousId":"browser-%d","properties":{"price":%d,"sku":"sku-%d"},"context":{"device":%q}}`+"\n",
+			s.events, []string{"viewed", "added", "bought", "viewed"}[min(i, 3)], visitor, r.IntN(100), r.IntN(2000), oneOf(r, "mobile", "desktop"))
+	}
+	if err := s.post(ctx, m, s.writes, "/api/events/batch", b.String()); err != nil || r.IntN(10) > 0 {
+		return err
+	}
+	return s.post(ctx, m, s.writes, "/api/identify", fmt.Sprintf(`{"userId":"customer-%d","anonymousId":"browser-%[1]d","traits":{"plan":%q}}`, visitor, oneOf(r, "free", "pro")))
+}
+
+func oneOf[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
+
+func (s *shop) analyze(ctx context.Context, m *machine, r *rand.Rand) error {
+	s.asked++
+	if r.IntN(20) == 0 {
+		return s.post(ctx, m, s.queries, "/api/sql", "select count(*), sum(price) from events where event = 'bought'")
+	}
+	return s.post(ctx, m, s.queries, "/api/query", oneOf(r,
+		"funnel viewed -> added -> bought within 1d by context.device last 1d", "retention kept -> kept every day last 7d",
+		"trend sum(price), users of bought every hour last 1d", "top properties.sku of viewed last 1d limit 10",
+		"sessions last 10m", "paths from added depth 3 last 10m", "events of bought newest limit 50"))
+}
+
+// watchLive opens a stream of events, and goes away without a word.
+func watchLive(ctx context.Context, m *machine, _ *rand.Rand) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	if _, err := m.wait(ctx, http.MethodGet, "/api/live/events", ""); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+func (s *shop) operate(ctx context.Context, m *machine, _ *rand.Rand) error {
+	err := errors.Join(s.w.spoor(ctx, "backup", "--to", "soak", "--server", m.url(), "--key", adminKey),
+		s.w.spoor(ctx, "cluster", "verify", "--server", m.url(), "--key", adminKey))
+	if err == nil {
+		s.operated++
+	}
+	return err
+}
+
+func (s *shop) measure(ctx context.Context, m *machine) measure {
+	now := measure{at: time.Now()}
+	s.note(m.measure(ctx, &now))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p95 := func(latencies map[*machine][]float64) float64 {
+		all := latencies[m]
+		delete(latencies, m)
+		if len(all) == 0 {
+			return math.NaN()
+		}
+		slices.Sort(all)
+		return all[len(all)*95/100]
+	}
+	now.write, now.query = p95(s.writes), p95(s.queries)
+	s.w.say("%s %s: %.0f MB memory, %.0f MB disk, %.0f files, %.0f goroutines, p95 of writes %.1f ms, of queries %.1f ms",
+		now.at.Format(time.TimeOnly), m.name(), now.memory/1e6, now.disk/1e6, now.files, now.goroutines, now.write, now.query)
+	return now
+}
