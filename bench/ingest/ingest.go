@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"spoor/bench/process"
@@ -36,6 +37,9 @@ type Config struct {
 	// CrashEvents is the number of events to send before the server is killed, and to recover from
 	// the log afterwards.
 	CrashEvents int64
+	// Live leaves out the final compaction and keeps some events coming, so that the files stay as they are on a server that
+	// is never idle. It has no effect with Server.
+	Live bool
 	// Progress, if set, is called at each step.
 	Progress func(step string)
 	// Loaded, if set, is called when everything is loaded, compacted and measured. The server runs
@@ -46,7 +50,7 @@ type Config struct {
 // Limits of a Config.
 const (
 	MaxBatch       = 10_000
-	MaxConnections = 1_024
+	MaxConnections = 10_000
 )
 
 // Run runs the benchmark and removes the directories that it created.
@@ -80,17 +84,22 @@ type measurement struct {
 	c      Config
 	dir    string
 	data   string
-	src    *source
+	src    batches
 	report *Report
 }
 
-func (m *measurement) source(ctx context.Context) (*source, error) {
+func (m *measurement) source(ctx context.Context) (batches, error) {
 	if m.c.From != "" {
 		m.c.Progress("reading " + m.c.From)
-		return index(m.c.From, m.c.Batch)
+		s, err := index(m.c.From, m.c.Batch)
+		return &pass{source: s}, err
+	}
+	if m.c.Workload.Events > MaxFileEvents {
+		return newStream(m.c.Workload, m.c.Batch)
 	}
 	m.c.Progress("making events")
-	return generate(ctx, filepath.Join(m.dir, "events.ndjson"), m.c.Workload, m.c.Batch)
+	s, err := generate(ctx, filepath.Join(m.dir, "events.ndjson"), m.c.Workload, m.c.Batch)
+	return &pass{source: s}, err
 }
 
 // remote measures a running server from the client's side.
@@ -129,7 +138,11 @@ func (m *measurement) local(ctx context.Context) (err error) {
 		return err
 	}
 	loaded, _ := process.UsageOf(p.PID())
-	if err := m.compact(ctx, p.Address); err != nil {
+	stopTrickle := func() {}
+	if m.c.Live {
+		stopTrickle = trickle(ctx, p.Address)
+		defer stopTrickle()
+	} else if err := m.compact(ctx, p.Address); err != nil {
 		return err
 	}
 	if known == nil {
@@ -153,6 +166,7 @@ func (m *measurement) local(ctx context.Context) (err error) {
 		}
 	}
 
+	stopTrickle()
 	m.c.Progress("restarting")
 	stopping := time.Now()
 	err = p.Stop()
@@ -179,7 +193,7 @@ func (m *measurement) crash(ctx context.Context, p **process.Server) error {
 	if err != nil {
 		return err
 	}
-	l := &loader{address: (*p).Address, key: m.c.Key, src: more}
+	l := &loader{address: (*p).Address, key: m.c.Key, src: &pass{source: more}}
 	if _, err := l.run(ctx, m.c.Connections); err != nil {
 		return err
 	}
@@ -197,7 +211,7 @@ func (m *measurement) crash(ctx context.Context, p **process.Server) error {
 		m.report.ReadKilled = u.Read
 	}
 	// Every acknowledged event must be a duplicate now.
-	l = &loader{address: next.Address, key: m.c.Key, src: more}
+	l = &loader{address: next.Address, key: m.c.Key, src: &pass{source: more}}
 	again, err := l.run(ctx, m.c.Connections)
 	if err != nil {
 		return err
@@ -208,7 +222,7 @@ func (m *measurement) crash(ctx context.Context, p **process.Server) error {
 	return nil
 }
 
-func (m *measurement) load(ctx context.Context, address string, s *source) error {
+func (m *measurement) load(ctx context.Context, address string, s batches) error {
 	m.c.Progress("loading")
 	before, known := process.UsageOf("self")
 	begin := time.Now()
@@ -226,12 +240,12 @@ func (m *measurement) load(ctx context.Context, address string, s *source) error
 		}
 		r.LoaderCPU = (after.CPU - before.CPU).Seconds()
 	}
-	r.Events = s.total
+	r.Events = sums.accepted + sums.duplicates + sums.rejected
 	r.Accepted = sums.accepted
 	r.Duplicates = sums.duplicates
 	r.Rejected = sums.rejected
 	r.Retries = sums.retries
-	r.EventsPerSecond = float64(s.total) / r.LoadSeconds
+	r.EventsPerSecond = float64(r.Events) / r.LoadSeconds
 	r.LatencyP50 = sums.quantile(0.5).Seconds()
 	r.LatencyP99 = sums.quantile(0.99).Seconds()
 	r.LatencyMax = sums.quantile(1).Seconds()
@@ -242,9 +256,30 @@ func (m *measurement) load(ctx context.Context, address string, s *source) error
 func (m *measurement) compact(ctx context.Context, address string) error {
 	m.c.Progress("compacting")
 	begin := time.Now()
-	err := get(ctx, http.MethodPost, "http://"+address+"/api/admin/compact", m.c.Key)
+	err := post(ctx, "http://"+address+"/api/admin/compact", m.c.Key, "")
 	m.report.CompactSeconds = time.Since(begin).Seconds()
 	return err
+}
+
+// trickle sends an event each second until stop is called. Its time is before that of all workloads.
+func trickle(ctx context.Context, address string) (stop func()) {
+	const event = `{"userId":"trickle","eventName":"trickle","timestamp":"2020-01-01T00:00:00Z"}`
+	ctx, cancel := context.WithCancel(ctx)
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		for seconds := time.Tick(time.Second); ; {
+			select {
+			case <-seconds:
+				_ = post(ctx, "http://"+address+"/api/events", "", event) // if the server is gone, the measurement fails anyway
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		sending.Wait()
+	}
 }
 
 // disk measures the size of the data directory.
@@ -254,6 +289,9 @@ func (m *measurement) disk() error {
 			return err
 		}
 		info, err := d.Info()
+		if errors.Is(err, fs.ErrNotExist) { // merged meanwhile
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -266,12 +304,13 @@ func (m *measurement) disk() error {
 	})
 }
 
-// get sends a request without a body and expects status 200.
-func get(ctx context.Context, method, url, key string) error {
-	req, err := http.NewRequestWithContext(ctx, method, url, nil)
+// post sends a request and expects status 200.
+func post(ctx context.Context, url, key, content string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(content))
 	if err != nil {
 		return err
 	}
+	req.Header.Set("Content-Type", "application/json")
 	if key != "" {
 		req.Header.Set("Authorization", "Bearer "+key)
 	}
@@ -282,7 +321,7 @@ func get(ctx context.Context, method, url, key string) error {
 	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s %s: the server responded with status %d: %.200s", method, url, resp.StatusCode, body)
+		err = fmt.Errorf("POST %s: the server responded with status %d: %.200s", url, resp.StatusCode, body)
 	}
 	return err
 }

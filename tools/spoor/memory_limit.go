@@ -4,9 +4,13 @@ import (
 	"bufio"
 	"os"
 	"path/filepath"
+	"runtime/debug"
+	"runtime/metrics"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 )
 
 const (
@@ -21,12 +25,45 @@ const (
 	noLimit = 1 << 60
 )
 
-// memoryLimit returns the soft memory limit for the Go runtime, in bytes.
-func memoryLimit(memory int64) int64 {
+// limitMemory sets the soft memory limit of the Go runtime for a --memory in bytes, until stop is called.
+func limitMemory(memory int64) (stop func()) {
 	if group, ok := containerMemory("/proc/self/cgroup", "/sys/fs/cgroup"); ok {
-		return min(int64(containerShare*float64(group)), max(group-outsideHeapBytes, group/2))
+		debug.SetMemoryLimit(containerLimit(group))
+		return func() {}
 	}
-	return memoryFactor*memory + 256<<20
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	adjust := func() {
+		metrics.Read(live)
+		debug.SetMemoryLimit(memoryLimit(memory, int64(live[0].Value.Uint64())))
+	}
+	adjust()
+	stopped := make(chan struct{})
+	var adjusting sync.WaitGroup
+	adjusting.Go(func() {
+		for seconds := time.Tick(time.Second); ; {
+			select {
+			case <-seconds:
+				adjust()
+			case <-stopped:
+				return
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		adjusting.Wait()
+	}
+}
+
+// memoryLimit returns the limit without a container, in bytes. It stays above what is in use: the ids of people and the
+// filters of eventIds grow with the data, and under a limit that they fill, the server would collect garbage all the time.
+func memoryLimit(memory, inUse int64) int64 {
+	return max(memoryFactor*memory+256<<20, inUse+inUse/2)
+}
+
+// containerLimit returns the limit in a container with that many bytes.
+func containerLimit(container int64) int64 {
+	return min(int64(containerShare*float64(container)), max(container-outsideHeapBytes, container/2))
 }
 
 // containerMemory returns the smallest memory limit of the control groups of this process and their
