@@ -62,12 +62,17 @@ func TestClientsOfPostgreSQLReadEvents(t *testing.T) {
 			5, time.Date(2026, 5, 2, 0, 0, 0, 0, time.UTC), "it's", 10))
 		require.Equal(t, []string{"3 bob", "L ann"}, lines(t, conn, "select size, person from events where size is not null order by size"), "a property with numbers and texts is a text")
 
+		require.Equal(t, []string{"COSTS $2"}, lines(t, conn, "select upper('costs $2')"))
+		_, err = conn.Exec(t.Context(), "select "+strings.Repeat("quote_ident(", 20)+"'a'"+strings.Repeat(")", 20))
+		require.ErrorContains(t, err, "too complex")
 		for statement, problem := range map[string]string{
 			"selec 1":                               `syntax error at or near "selec"`,
 			"select * from payments":                `relation "payments" does not exist`,
 			"select prize from events":              `column "prize" does not exist`,
 			"select * from events where event = 5":  "operator does not exist: text = bigint",
 			"select sum(note) from events":          "function sum(text) does not exist",
+			"select $0":                             "there is no parameter $0",
+			"select $2000000000":                    "there is no parameter",
 			"delete from events":                    "the tables are read-only",
 			"select 'x'::int":                       "invalid input syntax",
 			"select note::int from events":          "invalid input syntax",

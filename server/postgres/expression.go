@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,7 +32,19 @@ func (t *translator) exprs(nodes []node, s *scope) []expr {
 	return list
 }
 
+// maxTranslatedBytes bounds the texts of all expressions of a statement, inner ones included. Some translations repeat their
+// arguments, so nested ones grow exponentially.
+const maxTranslatedBytes = 32 << 20
+
 func (t *translator) expr(n node, s *scope) expr {
+	e := t.exprOfKind(n, s)
+	if t.written += len(e.text); t.written > maxTranslatedBytes {
+		return t.fail(codeTooComplex, "the statement is too complex; split it into several")
+	}
+	return e
+}
+
+func (t *translator) exprOfKind(n node, s *scope) expr {
 	switch n.kind {
 	case "A_Const":
 		return t.constant(n)
@@ -39,6 +52,9 @@ func (t *translator) expr(n node, s *scope) expr {
 		return t.reference(n, s)
 	case "ParamRef":
 		number := int(n.number("number"))
+		if number < 1 || number > math.MaxUint16 { // the protocol counts them in 16 bits
+			return t.fail(codeSyntax, "there is no parameter $%d", number)
+		}
 		for len(t.out.parameters) < number {
 			t.out.parameters = append(t.out.parameters, unknown)
 		}

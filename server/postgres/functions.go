@@ -143,14 +143,9 @@ func (t *translator) call(n node, s *scope) expr {
 	if order := n.children("agg_order"); len(order) > 0 {
 		list += t.orderBy(order, s)
 	}
-	text := strings.ReplaceAll(f.sql, "$*", list)
-	for i := range 3 {
-		value := "null"
-		if i < len(texts) {
-			value = texts[i]
-		}
-		text = strings.ReplaceAll(text, "$"+strconv.Itoa(i+1), value)
-	}
+	texts = append(texts, "null", "null", "null")
+	// In one pass: an argument can be a text with $1 in it.
+	text := strings.NewReplacer("$*", list, "$1", texts[0], "$2", texts[1], "$3", texts[2]).Replace(f.sql)
 	if strings.Contains(f.sql, "from pg_") {
 		t.out.catalog = true
 	}
@@ -346,7 +341,7 @@ func addFunctions(db *sqlite3.Conn) error {
 	add("repeat_text", 2, func(a []sqlite3.Value) (any, error) {
 		const longest = 1 << 20
 		text, times := a[0].Text(), max(a[1].Int64(), 0)
-		if int64(len(text))*times > longest {
+		if int64(len(text))*min(times, longest+1) > longest {
 			return nil, errors.New("repeat: the text is too long")
 		}
 		return strings.Repeat(text, int(times)), nil

@@ -86,6 +86,7 @@ type translator struct {
 	out     translated
 	nesting int // of views
 	err     error
+	written int // bytes, see maxTranslatedBytes
 }
 
 // fail keeps the first error. The translation goes on, and its result is thrown away.

@@ -139,7 +139,7 @@ func (f *fuzzer) eventsAndQueries(ctx context.Context, r *rand.Rand) error {
 		path, body, _ = strings.Cut(oneOf(r, f.foreign...), "\n")
 		body = mutateText(r, strings.ReplaceAll(body, `"k"`, toJSON(adminKey)))
 	case 3:
-		path, body = "/api/sql", mutateText(r, f.statements...)
+		path, body = "/api/sql", oneOf(r, mutateText(r, f.statements...), "select "+f.expression(r, 2))
 	}
 	return f.call(ctx, r, http.MethodPost, path, body)
 }
@@ -187,6 +187,9 @@ func (f *fuzzer) postgres(_ context.Context, r *rand.Rand) error {
 		"select $1::int + $2", "select * from events where event = $1 limit 3", "set timezone = 'UTC'", "show server_version", "begin; select 1; commit",
 		"select relname from pg_catalog.pg_class where relname ~ '^e'", "select extract(year from now() - interval '1 day'), E'\\n', $$a$$ /* b */",
 	})...)
+	for range 10 {
+		b = (&pgproto3.Query{String: "select " + f.expression(r, 2) + oneOf(r, "", "", "", "", " order by 0", " group by 2", " union select")}).Encode(b)
+	}
 	formats := []int16{int16(r.IntN(3)), int16(r.IntN(2))}[:r.IntN(3)]
 	for _, message := range []pgproto3.FrontendMessage{
 		&pgproto3.Parse{Query: statement, ParameterOIDs: []uint32{oneOf[uint32](r, 0, 16, 20, 23, 25, 701, 1184, 1700), 21}[:r.IntN(3)]},

@@ -72,6 +72,7 @@ func (api *apiDescription) at(v any, names ...string) object {
 type corpus struct {
 	*apiDescription
 	queries, statements []string // from the documentation
+	functions           []string // words that may be functions of SQL
 	foreign             []string // requests of other products' SDKs: a path, and the body in the next line
 }
 
@@ -94,6 +95,7 @@ func readCorpus(ctx context.Context, m *machine, source string) (*corpus, error)
 	c := &corpus{apiDescription: api}
 	c.queries = strings.Split(strings.Join(find("docs/query-language.md", "(?s)```spoor\n(.*?)\n```", "$1"), "\n"), "\n")
 	c.statements = find("docs/guides/sql.md", "(?s)```sql\n(.*?)\n```", "$1")
+	c.functions = slices.Compact(slices.Sorted(slices.Values(find("server/postgres/*func*.go", `"([a-z][a-z_0-9]+)"[:,]`, "$1"))))
 	c.foreign = find("server/compat/testdata/requests/*", `(?m)^post (/\S*).*\n(.*)`, "/NAME$1\n$2")
 	return c, err
 }
@@ -219,6 +221,22 @@ func edgeEvent(r *rand.Rand) string {
 		"properties":                      properties,
 		"context":                         object{"device": edgeValue(r), "country": edgeValue(r), "campaign": edgeValue(r)},
 	})
+}
+
+// expression returns SQL with arguments that its functions and operators do not expect.
+func (c *corpus) expression(r *rand.Rand, depth int) string {
+	if depth == 0 {
+		return oneOf(r, oneOf(r, edgeNumbers...), oneOf(r, "0", "-1", "2000000000"), "'"+oneOf(r, edgeTexts...)+"'", oneOf(r, "'day'", "'abc'", "''"),
+			oneOf(r, "null", "now()", "interval '0 day'", "array[]", "array[1]", "(select)", "(1, 2)", "true"))
+	}
+	args := make([]string, r.IntN(4))
+	for i := range args {
+		args[i] = c.expression(r, r.IntN(depth))
+	}
+	if len(args) == 2 && r.IntN(2) == 0 {
+		return args[0] + oneOf(r, " / ", " % ", " - ", " || ", " ~ ", " -> ", " like ", " in ", " = any ", " at time zone ") + "(" + args[1] + ")"
+	}
+	return oneOf(r, c.functions...) + "(" + strings.Join(args, ", ") + ")" + oneOf(r, "", "", "", " over ()", " within group (order by 1)", "::date")
 }
 
 // request returns a request for any operation of the API.

@@ -31,7 +31,7 @@ func soak(length time.Duration, charts string) step {
 			return "soak", err
 		}
 		traffic, stop := context.WithCancel(ctx)
-		s.repeat(traffic, r, 100*time.Millisecond, s.visit)
+		s.repeat(traffic, r, 40*time.Millisecond, s.visit)
 		s.repeat(traffic, r, time.Second, s.analyze)
 		s.repeat(traffic, r, 10*time.Second, watchLive)
 		s.repeat(traffic, r, length/7, s.operate)
