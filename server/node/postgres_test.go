@@ -73,6 +73,8 @@ func TestClientsOfPostgreSQLReadEvents(t *testing.T) {
 			"select sum(note) from events":          "function sum(text) does not exist",
 			"select $0":                             "there is no parameter $0",
 			"select $2000000000":                    "there is no parameter",
+			"select format()":                       "does not exist",
+			"select array(select)":                  "one column",
 			"delete from events":                    "the tables are read-only",
 			"select 'x'::int":                       "invalid input syntax",
 			"select note::int from events":          "invalid input syntax",

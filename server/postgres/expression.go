@@ -605,6 +605,9 @@ func (t *translator) subquery(n node, s *scope) expr {
 	case "EXPR_SUBLINK":
 		return expr{text: "(" + text + ")", typ: typ}
 	case "ARRAY_SUBLINK":
+		if len(columns) != 1 {
+			return t.fail(codeSyntax, "subquery must return only one column")
+		}
 		return expr{text: "(select json_group_array(" + quoteName(columns[0].Name) + ") from (" + text + "))", typ: TextArray}
 	case "ANY_SUBLINK", "ALL_SUBLINK":
 		operator := n.lastName("operName")

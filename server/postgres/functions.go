@@ -512,6 +512,9 @@ func roundTo(x float64, digits int64) (any, error) {
 
 // formatText implements format with %s, %I and %L.
 func formatText(a []sqlite3.Value) (any, error) {
+	if len(a) == 0 {
+		return "", errors.New("function format() does not exist")
+	}
 	var out strings.Builder
 	rest := a[0].Text()
 	for next := 1; ; {
