@@ -14,8 +14,8 @@ import (
 // deletion would ever reach their objects. So each node says whose its objects are:
 //
 //	_cold/PREFIX/00000017.seg
-//	_cold/owners/PREFIX          {"cluster":"...","node":"n1"}
-const ownersDir = segmentsDir + "owners/"
+//	_cold_owners/PREFIX          {"cluster":"...","node":"n1"}
+const ownersDir = "_cold_owners/"
 
 // Owner is a node of a cluster.
 type Owner struct {
