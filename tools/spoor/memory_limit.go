@@ -16,6 +16,8 @@ import (
 const (
 	// containerShare of a container's memory is the limit from which on Go collects garbage more often.
 	containerShare = 0.9
+	// outsideHeapBytes of a small container stay free for what Go does not count: the program, sockets, and SQLite.
+	outsideHeapBytes = 192 << 20
 	// memoryFactor times --memory is that limit without a container: request bodies, queries and garbage
 	// need memory, too.
 	memoryFactor = 4
@@ -26,7 +28,7 @@ const (
 // limitMemory sets the soft memory limit of the Go runtime for a --memory in bytes, until stop is called.
 func limitMemory(memory int64) (stop func()) {
 	if group, ok := containerMemory("/proc/self/cgroup", "/sys/fs/cgroup"); ok {
-		debug.SetMemoryLimit(int64(containerShare * float64(group)))
+		debug.SetMemoryLimit(containerLimit(group))
 		return func() {}
 	}
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
@@ -57,6 +59,11 @@ func limitMemory(memory int64) (stop func()) {
 // filters of eventIds grow with the data, and under a limit that they fill, the server would collect garbage all the time.
 func memoryLimit(memory, inUse int64) int64 {
 	return max(memoryFactor*memory+256<<20, inUse+inUse/2)
+}
+
+// containerLimit returns the limit in a container with that many bytes.
+func containerLimit(container int64) int64 {
+	return min(int64(containerShare*float64(container)), max(container-outsideHeapBytes, container/2))
 }
 
 // containerMemory returns the smallest memory limit of the control groups of this process and their
