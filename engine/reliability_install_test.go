@@ -451,5 +451,5 @@ func TestLaterDeletionsDoNotChangeTheHashOfAnEntry(t *testing.T) {
 		}
 		require.NoError(t, db.Close())
 	}
-	require.Greater(t, despite, 30)
+	require.Greater(t, despite, rounds(15, 1000))
 }
