@@ -26,6 +26,7 @@ const (
 	DefaultMaxInFlight      = 4096
 	DefaultMaxInFlightBytes = 64 << 20
 	DefaultCheckpointBytes  = 256 << 20
+	DefaultCutDelay         = 5 * time.Minute
 	DefaultTrailingBytes    = 64 << 20
 	DefaultElectionTimeout  = time.Second
 
@@ -86,6 +87,7 @@ type Config struct {
 	SegmentBytes     int64         // size of a log file
 	CheckpointBytes  int64         // log size that triggers a checkpoint
 	TrailingBytes    int64         // log size to keep after a checkpoint, for slower nodes
+	CutDelay         time.Duration // how long slower nodes can still get entries after CutLog
 	ElectionTimeout  time.Duration // how long a node waits without a leader before it starts an election
 	StallLimit       time.Duration // maximum duration of a disk operation
 
@@ -119,6 +121,7 @@ func (c *Config) setDefaults() error {
 	setDefault(&c.MaxInFlightBytes, DefaultMaxInFlightBytes)
 	setDefault(&c.SegmentBytes, logstore.DefaultSegmentBytes)
 	setDefault(&c.CheckpointBytes, DefaultCheckpointBytes)
+	setDefault(&c.CutDelay, DefaultCutDelay)
 	setDefault(&c.TrailingBytes, DefaultTrailingBytes)
 	setDefault(&c.ElectionTimeout, DefaultElectionTimeout)
 	setDefault(&c.StallLimit, logstore.DefaultStallLimit)

@@ -57,6 +57,8 @@ type Node struct {
 	answering    sync.WaitGroup // the goroutine that delivers results
 	closing      sync.Once
 	closed       error
+
+	cuts pendingCuts
 }
 
 // Open starts a node. Entries of the log that are not durable in the state machine are applied in

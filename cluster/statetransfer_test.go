@@ -318,3 +318,17 @@ func TestANodeThatDoesNotKnowTheEndOfItsLogDoesNotStandForElection(t *testing.T)
 	require.Nil(t, m.Apply(&raft.Log{Index: 7, Type: raft.LogCommand, Data: phantomData}))
 	require.ErrorContains(t, <-failed, "considered committed before it existed")
 }
+
+func TestCutEntriesAreKeptForSlowerNodesOnlyForAWhile(t *testing.T) {
+	g := startGroup(t, func(g *group, c *Config, l *list) {
+		g.installers(c, l)
+		c.TrailingBytes, c.CutDelay = DefaultTrailingBytes, 500*time.Millisecond
+	})
+	leader, err := g.propose(within(t), "of somebody who is deleted", -1)
+	require.NoError(t, err)
+	n := g.nodes[leader]
+	deleted := n.Status().LastIndex
+	require.NoError(t, n.CutLog(within(t)))
+	require.Eventually(t, func() bool { return n.Status().FirstIndex > deleted }, 20*time.Second, 10*time.Millisecond)
+	g.requireEqual(t)
+}

@@ -252,6 +252,9 @@ func (n *Node) needsCheckpoint() bool {
 	if err != nil || n.Failed() != nil || len(n.checkpoint) == 0 {
 		return false
 	}
+	if n.cuts.due(time.Now()) > 0 && n.IsReady() && n.takeover.holds.Load() == 0 {
+		return true
+	}
 	limit := n.cfg.CheckpointBytes
 	if n.takeover.holds.Load() > 0 {
 		limit *= heldLogs
@@ -273,7 +276,8 @@ func (n *Node) Checkpoint(ctx context.Context) error {
 	}
 	n.sm.ctx.Store(&ctx)
 	rc := n.raft.ReloadableConfig()
-	rc.TrailingLogs = n.trailing()
+	cut := n.cuts.due(time.Now())
+	rc.TrailingLogs = n.trailing(cut)
 	if err := n.raft.ReloadConfig(rc); err != nil {
 		n.checkpoint <- struct{}{}
 		return fmt.Errorf("checkpoint: %w", err)
@@ -289,6 +293,7 @@ func (n *Node) Checkpoint(ctx context.Context) error {
 		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return fmt.Errorf("checkpoint: %w", err)
 		}
+		n.cuts.done(cut)
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("checkpoint: %w", ctx.Err())
@@ -305,6 +310,8 @@ func isMembersPending(err error) bool {
 // CutLog takes a checkpoint and deletes all entries before the call from disk, including those that
 // share a file with later ones. After it, deleted data is no longer in this node's log; call it on
 // each node. It writes an entry, so it needs a leader.
+//
+// A node of a cluster keeps the latest of these entries for slower nodes, for up to twice Config.CutDelay.
 func (n *Node) CutLog(ctx context.Context) error {
 	if err := n.store.Roll(); err != nil {
 		return fmt.Errorf("truncate log: %w", err)
@@ -312,15 +319,21 @@ func (n *Node) CutLog(ctx context.Context) error {
 	if err := n.newEntry(ctx); err != nil { // the new file must keep one entry
 		return fmt.Errorf("truncate log: %w", err)
 	}
+	if !n.isAlone() {
+		n.cuts.add(logCut{before: n.raft.AppliedIndex(), due: time.Now().Add(n.cfg.CutDelay)})
+	}
 	// The snapshot before the newest belongs to an earlier truncation and contains only indexes.
 	return n.Checkpoint(ctx)
 }
 
-// trailing returns how many entries to keep after a checkpoint for slower nodes. A single node
+// trailing returns how many entries to keep after a checkpoint for slower nodes: none before the index cut. A single node
 // keeps one, because the library expects the log to have an end.
-func (n *Node) trailing() uint64 {
-	if len(n.raft.GetConfiguration().Configuration().Servers) <= 1 {
+func (n *Node) trailing(cut uint64) uint64 {
+	if n.isAlone() {
 		return 1
 	}
-	return max(1, n.store.EntriesWithin(n.cfg.TrailingBytes))
+	fromCut := max(n.raft.LastIndex(), cut) - cut + 1
+	return max(1, min(n.store.EntriesWithin(n.cfg.TrailingBytes), fromCut))
 }
+
+func (n *Node) isAlone() bool { return len(n.raft.GetConfiguration().Configuration().Servers) <= 1 }
