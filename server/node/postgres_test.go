@@ -109,7 +109,7 @@ func TestSavedQueriesAreViews(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, []string{"saved revenue VIEW"}, lines(t, conn, "select table_schema, table_name, table_type from information_schema.tables where table_schema = 'saved'"))
 		require.Equal(t, []string{"2026-05-01 00:00:00 +0000 UTC 20"}, lines(t, conn, "select * from saved.revenue"))
-		require.Equal(t, []string{"period", "sum(price)"}, lines(t, conn, "select column_name from information_schema.columns where table_name = 'revenue' order by ordinal_position"))
+		require.Equal(t, []string{"period", "sum(properties.price)"}, lines(t, conn, "select column_name from information_schema.columns where table_name = 'revenue' order by ordinal_position"))
 	})
 }
 
