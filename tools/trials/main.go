@@ -88,6 +88,9 @@ func run() (err error) {
 		} else if err != nil {
 			return err
 		}
+		if err := downloadModules(&o); err != nil {
+			return err
+		}
 		self := exec.Command("/proc/self/exe", os.Args[1:]...)
 		self.Env = append(os.Environ(), inside+"=1")
 		self.Stdin, self.Stdout, self.Stderr = os.Stdin, os.Stdout, os.Stderr
@@ -143,6 +146,24 @@ func run() (err error) {
 		return fmt.Errorf("%s with seed %d FAILED: %w\n  logs and data: %s", name, o.seed, err, w.dir)
 	}
 	remove(w.dir)
+	return nil
+}
+
+// downloadModules gets what the builds need. They run in the network of the trials, which has no way out.
+func downloadModules(o *options) error {
+	const download = "go list -deps ./tools/spoor >/dev/null\n"
+	script := ""
+	if o.built == "" {
+		script = download
+	}
+	if o.from != "" {
+		script += `old=$(mktemp -d); trap 'rm -rf "$old"' EXIT; git archive "$1" | tar -x -C "$old"; cd "$old"; ` + download
+	}
+	cmd := exec.Command("sh", "-ec", script, "sh", o.from)
+	cmd.Dir = o.source
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("download Go modules: %w: %s", err, out)
+	}
 	return nil
 }
 
