@@ -15,8 +15,14 @@ import (
 	"spoor/segment"
 )
 
-// commonFilter compiles the `where` and `user` clauses.
+// commonFilter returns the filter of the `where` and `user` clauses. All sections and workers share it, and with it the
+// automatons of its regular expressions and what it knows of dictionaries.
 func (x *exec) commonFilter() (*scan.Filter, error) {
+	x.common.once.Do(func() { x.common.filter, x.common.err = x.compileCommon() })
+	return x.common.filter, x.common.err
+}
+
+func (x *exec) compileCommon() (*scan.Filter, error) {
 	f, err := x.filter(x.q.Where)
 	if a, ok := x.units.(*accounts); ok {
 		f = scan.And(f, scan.OfPerson(a.has))

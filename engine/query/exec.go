@@ -50,6 +50,12 @@ type exec struct {
 		of map[*segment.Section]erasure.Mask
 	}
 
+	common struct { // see commonFilter
+		once   sync.Once
+		filter *scan.Filter
+		err    error
+	}
+
 	by struct { // of the breakdown
 		once   sync.Once
 		fields []scan.Field
