@@ -177,14 +177,15 @@ func (i *Identity) MergedSince(r *segment.Reader) *index.Persons {
 
 // Touched reports whether a section has persons that were merged since it was written.
 func (i *Identity) Touched(s *segment.Section) (bool, error) {
-	if s.Reader().Meta().IdentityIndex >= i.v.Merges || s.Erased() {
+	merged := i.MergedSince(s.Reader())
+	if merged == nil || s.Erased() {
 		return false, nil // nobody was merged since
 	}
 	p, err := s.Persons()
 	if err != nil {
 		return false, err
 	}
-	return p.Intersects(i.v.Merged), nil
+	return p.Intersects(merged), nil
 }
 
 // Find returns the person with this userId or, if there is none, this anonymousId. It also accepts a Name.

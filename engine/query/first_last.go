@@ -57,10 +57,9 @@ func (r *measureReader) findOrder(s *rowRange, from int, picked []uint32) {
 		}
 		return
 	}
-	r.pickedKeys = resize(r.pickedKeys, len(picked))
+	r.pickedKeys = pick(r.pickedKeys, r.keys, picked)
 	r.rows.rows = resize(r.rows.rows, len(picked))
 	for i, row := range picked {
-		r.pickedKeys[i] = r.keys[row]
 		r.rows.rows[i] = uint32(from) + row
 	}
 	r.rows.keys = r.pickedKeys

@@ -98,10 +98,7 @@ func (r *measureReader) findMemberCells(s *rowRange, from, to int) error {
 		r.keepListedMembers()
 	}
 	if s.period < 0 {
-		m.keys = resize(m.keys, len(m.Row))
-		for i, row := range m.Row {
-			m.keys[i] = r.keys[row]
-		}
+		m.keys = pick(m.keys, r.keys, m.Row)
 		r.buckets.add(m.at, m.keys, s.S.Day())
 		return nil
 	}

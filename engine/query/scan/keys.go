@@ -194,7 +194,7 @@ func (k *Keys) cut(n int) {
 func (k *Keys) clip(day int32, times Times) {
 	n := 0
 	for i, key := range k.K {
-		if t := segment.KeyTime(key, day); t < times.From || t >= times.To {
+		if !times.has(segment.KeyTime(key, day)) {
 			continue
 		}
 		k.K[n] = key
@@ -246,7 +246,7 @@ func (w *Worker) selection(day int32, p Part, from, to int, times Times, clip bo
 	}
 	if clip {
 		for i, k := range w.keys {
-			if t := segment.KeyTime(k, day); t < times.From || t >= times.To {
+			if !times.has(segment.KeyTime(k, day)) {
 				w.sel.Clear(i)
 			}
 		}

@@ -155,10 +155,8 @@ func (m *movedRows) of(r Persons, owner *Merged, find func() ([]movedRow, error)
 		for i := range rows {
 			keys[i] = rows[i].key
 		}
-		m.rows = make([]movedRow, len(rows))
-		for i, from := range mergeRuns(keys) {
-			m.rows[i] = rows[from]
-		}
+		m.rows = slices.Clone(rows) // without spare capacity
+		permute(m.rows, mergeRuns(keys))
 		m.found = true
 		owner.grown(owner.bytes.Add(int64(len(rows)) * int64(unsafe.Sizeof(movedRow{}))))
 	}
