@@ -169,6 +169,7 @@ lint: ## go vet, gofumpt, staticcheck, the layer test; golangci-lint if installe
 	@echo 'go vet';      $(GO) vet ./...
 	@echo 'gofumpt';     out=$$($(GO) run $(GOFUMPT) -l .); if [ -n "$$out" ]; then echo "$$out"; echo 'Not formatted; make fmt does it.' >&2; exit 1; fi
 	@echo 'staticcheck'; $(GO) run $(STATICCHECK) ./...; cd sdk/go && $(GO) run $(STATICCHECK) ./...
+	@echo 'conflicts';   if git grep -nIE '^(<{7}|>{7}) ' 2>/dev/null; then echo 'A merge left these conflict markers.' >&2; exit 1; fi
 	@echo 'layers';      $(GO) test -count=1 ./internal/archtest
 	@if command -v golangci-lint >/dev/null 2>&1; then echo 'golangci-lint'; golangci-lint run ./...; fi
 
