@@ -18,19 +18,20 @@ import (
 
 // ExportCmd exports events.
 type ExportCmd struct {
-	Out     string   `help:"Output file; - is standard output." short:"o" default:"-" placeholder:"FILE"`
-	Format  string   `help:"Output format: ${enum}." enum:"ndjson,csv,parquet" default:"ndjson" short:"f"`
-	From    string   `help:"Start time: 2026-05-01, or 2026-05-01T10:00:00Z." placeholder:"TIME"`
-	To      string   `help:"End time, exclusive." placeholder:"TIME"`
-	Where   string   `help:"Condition in the query language." placeholder:"CONDITION"`
-	Event   []string `help:"Event names; all by default." placeholder:"NAME"`
-	Columns []string `help:"Columns of a CSV file, or fields that get their own column in Parquet. In CSV, * is one column for each property, for spreadsheets." placeholder:"FIELD"`
-	Limit   int      `help:"Maximum number of events." placeholder:"N"`
-	Name    string   `help:"Let the server write the export into its Parquet archive under this name. Needs an admin key." placeholder:"NAME"`
-	Every   string   `help:"With --name: write a file for each day or hour that ends, starting at --from." enum:",day,hour" default:"" placeholder:"PERIOD"`
-	Window  int      `help:"With --every: number of periods that each file covers." placeholder:"N"`
-	Delay   string   `help:"With --every: how long to wait for late events after a period ends. Default: 6h for days, 15m for hours." placeholder:"TIME"`
-	Resume  bool     `help:"Continue after the last complete line of the output file (ndjson only)."`
+	Out         string   `help:"Output file; - is standard output." short:"o" default:"-" placeholder:"FILE"`
+	Format      string   `help:"Output format: ${enum}." enum:"ndjson,csv,parquet" default:"ndjson" short:"f"`
+	From        string   `help:"Start time: 2026-05-01, or 2026-05-01T10:00:00Z." placeholder:"TIME"`
+	To          string   `help:"End time, exclusive." placeholder:"TIME"`
+	Where       string   `help:"Condition in the query language." placeholder:"CONDITION"`
+	Event       []string `help:"Event names; all by default." placeholder:"NAME"`
+	Columns     []string `help:"Columns of a CSV file, or fields that get their own column in Parquet. In CSV, * is one column for each property, for spreadsheets." placeholder:"FIELD"`
+	Limit       int      `help:"Maximum number of events." placeholder:"N"`
+	Name        string   `help:"Let the server write the export into its Parquet archive under this name. Needs an admin key." placeholder:"NAME"`
+	Every       string   `help:"With --name: write a file for each day or hour that ends, starting at --from." enum:",day,hour" default:"" placeholder:"PERIOD"`
+	Window      int      `help:"With --every: number of periods that each file covers." placeholder:"N"`
+	Delay       string   `help:"With --every: how long to wait for late events after a period ends. Default: 6h for days, 15m for hours." placeholder:"TIME"`
+	IncludeLate bool     `help:"With --name: write a file again, under a new name, when more events of its period arrive."`
+	Resume      bool     `help:"Continue after the last complete line of the output file (ndjson only)."`
 }
 
 // Help implements kong.HelpProvider.
@@ -79,8 +80,8 @@ func (c *ExportCmd) Run(ctx context.Context, console *archiveConsole) (err error
 	if c.Name != "" {
 		return c.intoRaw(ctx, server, console)
 	}
-	if c.Every != "" || c.Window != 0 || c.Delay != "" {
-		return errors.New("--every, --window and --delay need --name")
+	if c.Every != "" || c.Window != 0 || c.Delay != "" || c.IncludeLate {
+		return errors.New("--every, --window, --delay and --include-late need --name")
 	}
 	request := call{
 		From: c.From, To: c.To, Where: c.Where, Events: c.Event, Format: c.Format, Columns: c.Columns,

@@ -39,11 +39,12 @@ func (c *ExportCmd) intoRaw(ctx context.Context, server *client.Client, console 
 		Every   string   `json:"every,omitempty"`
 		Window  int      `json:"window,omitempty"`
 		Delay   string   `json:"delay,omitempty"`
+		Late    bool     `json:"late,omitempty"`
 		Format  string   `json:"format"`
 		Where   string   `json:"where,omitempty"`
 		Events  []string `json:"events,omitempty"`
 		Columns []string `json:"columns,omitempty"`
-	}{c.Name, c.From, c.To, c.Every, c.Window, c.Delay, c.Format, c.Where, c.Event, c.Columns})
+	}{c.Name, c.From, c.To, c.Every, c.Window, c.Delay, c.IncludeLate, c.Format, c.Where, c.Event, c.Columns})
 	if err != nil {
 		return err
 	}

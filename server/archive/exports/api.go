@@ -142,7 +142,7 @@ func (x *Exports) complete(d, old *Definition, now time.Time) error {
 
 func same(a, b *Definition) bool {
 	return a.From == b.From && a.To == b.To && a.Every == b.Every && a.Window == b.Window && a.Delay == b.Delay &&
-		a.Format == b.Format && a.Where == b.Where &&
+		a.Late == b.Late && a.Format == b.Format && a.Where == b.Where &&
 		slices.Equal(a.Events, b.Events) && slices.Equal(a.Columns, b.Columns)
 }
 

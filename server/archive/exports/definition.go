@@ -53,7 +53,9 @@ type Definition struct {
 	Window int `json:"window,omitzero"`
 	// Delay is how long to wait for late events after a period ends, such as "30m". Default: 6 h
 	// for days, 15 min for hours.
-	Delay   string   `json:"delay,omitempty"`
+	Delay string `json:"delay,omitempty"`
+	// Late has a file written again when events of its period arrive after it.
+	Late    bool     `json:"late,omitzero"`
 	Format  string   `json:"format"` // ndjson, csv or parquet
 	Where   string   `json:"where,omitempty"`
 	Events  []string `json:"events,omitempty"`

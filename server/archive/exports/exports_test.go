@@ -342,3 +342,43 @@ func TestExpiredEventsLeaveTheFilesOfExports(t *testing.T) {
 	}
 	require.EqualValues(t, 72, w.call(w.x.Get, "days", "").Events)
 }
+
+func TestLateEventsReplaceTheFileOfTheirHourIfThatIsWanted(t *testing.T) {
+	store, err := objstore.Open(t.TempDir(), objstore.Options{})
+	require.NoError(t, err)
+	w := newWorld(t, store)
+	w.fill(1)
+	w.at(0, 4.5)
+	w.call(w.x.Create, "", `{"name":"once","from":"2026-05-01","to":"2026-05-01T04:00:00Z","every":"hour"}`)
+	w.call(w.x.Create, "", `{"name":"sync","from":"2026-05-01","to":"2026-05-01T04:00:00Z","every":"hour","late":true}`)
+	w.round()
+	before := w.files()
+	sendLate := func(id string) {
+		dec := event.NewDecoder(event.DefaultLimits())
+		_, rej := dec.Add(fmt.Appendf(nil, `{"eventId":%q,"eventName":"view","userId":"user-0","timestamp":"2026-05-01T02:59:59Z"}`, id), "", nil)
+		require.Nil(t, rej)
+		w.log.db.Apply(w.log.db.AppliedIndex()+1, engine.EventsEntry(nil, dec.Seal(w.now.UnixMicro())))
+	}
+
+	sendLate("late-1")
+	w.at(0, 5)
+	w.round()
+	require.Equal(t, before, w.files(), "a file is replaced at most once an hour")
+	w.at(0, 5.5)
+	w.round()
+	after := w.files()
+	require.Len(t, after, len(before))
+	for key, content := range after {
+		_, isOld := before[key]
+		isLate := strings.HasPrefix(key, "exports/sync/date=2026-05-01/hour=02/")
+		require.Equal(t, isLate, !isOld, key)
+		require.Equal(t, isLate, strings.Contains(content, "late-1"), key)
+	}
+
+	w.at(300, 0)
+	sendLate("late-2")
+	w.restart()
+	w.round()
+	require.True(t, w.has("late-2"))
+	require.EqualValues(t, 4*3+2, w.call(w.x.Get, "sync", "").Events)
+}

@@ -32,6 +32,8 @@ type Part struct {
 	Erasures uint64 `json:"erasures"`
 	// Expired is a hash of the events of the period that had expired when the file was written; "" for none.
 	Expired string `json:"expired,omitempty"`
+	// Stored is the number of all events that the store had in the period shortly before; only with Definition.Late.
+	Stored  int64  `json:"stored,omitzero"`
 	Written string `json:"written"`
 }
 

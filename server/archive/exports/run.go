@@ -77,6 +77,7 @@ type Exports struct {
 	erasedAt time.Time                    // since when deletions are pending
 	erasedOf uint64                       // the latest pending deletion
 	cutoffs  erasure.Cutoffs              // at the beginning of the round
+	counts   counts                       // for exports with Late
 	next     int
 }
 
@@ -144,6 +145,7 @@ func (x *Exports) Run(ctx context.Context) {
 func (x *Exports) Round(ctx context.Context) error {
 	if !x.opts.Mine() {
 		x.months = nil
+		x.counts = counts{}
 		return nil
 	}
 	erasures, err := x.erasures()
@@ -240,7 +242,12 @@ func (x *Exports) step(ctx context.Context, name string, erasures uint64, erasin
 			return false, err
 		}
 	}
-	if did, err := x.erase(ctx, name, p, erasures, erasing); did || err != nil {
+	if p.Late && d.State == "" {
+		if err := x.countIfDue(p.from); err != nil {
+			return false, err
+		}
+	}
+	if did, err := x.update(ctx, name, p, erasures, erasing); did || err != nil {
 		return did, err
 	}
 	if d.State != "" {
@@ -370,6 +377,9 @@ func (x *Exports) write(whole context.Context, name string, p *plan, w *period, 
 		SHA256: sum, Erasures: erasures, Expired: x.expired(w.from, w.to),
 		Key: w.dir(name) + "part-" + sum[:shaInName] + "." + p.Format, Written: x.opts.Now().UTC().Format(time.RFC3339),
 	}
+	if p.Late {
+		part.Stored = x.counts.between(w.from, w.to)
+	}
 	if old != nil && old.Key == part.Key {
 		part.Written = old.Written
 	} else if err := archive.UploadFile(ctx, x.raw, part.Key, f, part.Bytes, sum); err != nil {
@@ -447,8 +457,8 @@ func (x *Exports) commit(ctx context.Context, name string, part Part) error {
 	return nil
 }
 
-// erase applies the retention, and deletions if it is time, to the first file that needs it, by writing it again from the store.
-func (x *Exports) erase(ctx context.Context, name string, p *plan, erasures uint64, erasing bool) (did bool, err error) {
+// update writes the first file again that needs it: for the retention, for deletions if it is time, or for late events.
+func (x *Exports) update(ctx context.Context, name string, p *plan, erasures uint64, erasing bool) (did bool, err error) {
 	for _, key := range slices.Sorted(maps.Keys(x.months[name])) {
 		m := x.months[name][key]
 		for i := range m.Parts {
@@ -459,7 +469,7 @@ func (x *Exports) erase(ctx context.Context, name string, p *plan, erasures uint
 				return false, fmt.Errorf("read %s: %w", manifestKey(name, key), err)
 			}
 			isErased := !erasing || old.Erasures == erasures
-			if isErased && old.Expired == x.expired(from, to) {
+			if isErased && old.Expired == x.expired(from, to) && !x.lacksEvents(p, &old, from, to) {
 				continue
 			}
 			return true, x.write(ctx, name, p, &period{name: old.Period, from: from, to: to}, &old, erasures, i,
