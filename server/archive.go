@@ -9,10 +9,12 @@ import (
 	"spoor/server/api"
 	"spoor/server/archive"
 	"spoor/server/archive/exports"
+	"spoor/server/health"
 )
 
 // Archive reports the state of the Parquet archive.
 type Archive interface {
+	Check() health.Check
 	Status() archive.Status
 	// Table returns the location and content of the metadata of one of its Iceberg tables.
 	Table(ctx context.Context, name string) (location string, metadata []byte, err error)

@@ -17,6 +17,9 @@ func (s *Server) getDoctor(ctx *fasthttp.RequestCtx, _ target) error {
 	for _, use := range slices.Sorted(maps.Keys(s.opts.Certificates)) {
 		checks = append(checks, s.opts.Certificates[use].Check(use, s.opts.Now()))
 	}
+	if s.opts.Archive != nil {
+		checks = append(checks, s.opts.Archive.Check())
+	}
 	if s.opts.CheckMachine != nil {
 		checks = append(checks, s.opts.CheckMachine()...)
 	}

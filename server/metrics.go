@@ -139,11 +139,12 @@ func (s *Server) archiveGauges() map[string]func() float64 {
 		return nil
 	}
 	gauges := map[string]func() float64{
-		"spoor_raw_files":    func() float64 { return float64(archive.Status().Files) },
-		"spoor_raw_events":   func() float64 { return float64(archive.Status().Events) },
-		"spoor_raw_bytes":    func() float64 { return float64(archive.Status().Bytes) },
-		"spoor_raw_failures": func() float64 { return float64(archive.Status().Failures) },
-		"spoor_raw_erasing":  func() float64 { return gaugeOf(archive.Status().Pending) },
+		"spoor_raw_files":       func() float64 { return float64(archive.Status().Files) },
+		"spoor_raw_events":      func() float64 { return float64(archive.Status().Events) },
+		"spoor_raw_bytes":       func() float64 { return float64(archive.Status().Bytes) },
+		"spoor_raw_failures":    func() float64 { return float64(archive.Status().Failures) },
+		"spoor_raw_lag_seconds": func() float64 { return archive.Status().Lag },
+		"spoor_raw_erasing":     func() float64 { return gaugeOf(archive.Status().Pending) },
 	}
 	cached := &cachedOffloadStatus{read: s.back.Storage.Cold}
 	offload := func(value func(engine.OffloadStatus) float64) func() float64 {

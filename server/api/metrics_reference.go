@@ -244,6 +244,10 @@ var DocumentedMetrics = []MetricGroup{
 			Alert: "Above 0 for 15 minutes",
 		},
 		{
+			Name: "spoor_raw_lag_seconds", Type: "gauge", Help: "Seconds since the archive had all events. 0 on nodes that do not write it.",
+			Alert: "Above twice `--archive-interval` for 30 minutes",
+		},
+		{
 			Name: "spoor_raw_erasing", Type: "gauge", Help: "1 while the archive still holds deleted data.",
 			Alert: "1 for longer than `--erase-within`",
 		},

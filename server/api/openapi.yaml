@@ -2151,6 +2151,7 @@ paths:
                 every: {enum: [day, hour, ""], description: "Repeat for each day or hour. Without it, export once."}
                 window: {type: integer, minimum: 1, maximum: 366, description: Periods per file.}
                 delay: {type: string, description: "Time to wait after a period ends, such as 30m. The default is 6h for days and 15m for hours."}
+                late: {type: boolean, description: "Write a file again, under a new name, when more events of its period arrive; at most once an hour."}
                 format: {enum: [ndjson, csv, parquet, ""]}
                 where: {type: string}
                 events: {type: array, maxItems: 1000, items: {type: string}}
@@ -2385,7 +2386,7 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [place, leads, days, files, events, bytes, uploaded, erasures, erasing, failures, local]
+                required: [place, leads, days, files, events, bytes, lagSeconds, uploaded, erasures, erasing, failures, local]
                 additionalProperties: false
                 properties:
                   place: {type: string}
@@ -2394,7 +2395,8 @@ paths:
                   files: {type: integer}
                   events: {type: integer}
                   bytes: {type: integer}
-                  lastDay: {type: string}
+                  lastDay: {type: string, description: The latest day that is sealed.}
+                  lagSeconds: {type: number, description: Seconds since the archive had all events.}
                   uploaded: {type: integer, description: Files written since this server started.}
                   erasures: {type: integer, description: Deletions up to this log index are complete.}
                   erasing: {type: boolean, description: Deletions are pending.}
@@ -3248,6 +3250,7 @@ components:
         every: {enum: [day, hour]}
         window: {type: integer}
         delay: {type: string}
+        late: {type: boolean}
         format: {enum: [ndjson, csv, parquet]}
         where: {type: string}
         events: {type: integer, description: Events in the files.}

@@ -32,14 +32,14 @@ type Options struct {
 	Leads func() bool
 	FS    vfs.FS // for temporary files; default: the operating system's
 	Dir   string // for temporary files; it is emptied
-	// Delay is how long to wait for late events after a day ends. Default: 6 h.
+	// Interval is how often new events are added. Default: 5 min.
+	Interval time.Duration
+	// Delay is how long to wait for late events after a day ends, before it is sealed. Default: 6 h.
 	Delay time.Duration
 	// EraseWithin is the maximum time until deleted data is removed from files. Default: 24 h.
 	// Removal starts after half of it.
 	EraseWithin time.Duration
-	// LateEvery is how long late events are collected before they are written. Default: one hour.
-	LateEvery time.Duration
-	// Every is the time between rounds. Default: one minute.
+	// Every is the time between rounds. Default: one minute, or Interval if that is shorter.
 	Every   time.Duration
 	MinRows int // per file; default: DefaultMinRows
 	// Keys encrypt new files. nil: they are not encrypted.
@@ -60,10 +60,13 @@ func (o *Options) setDefaults() {
 	for _, d := range []struct {
 		value *time.Duration
 		def   time.Duration
-	}{{&o.Delay, 6 * time.Hour}, {&o.EraseWithin, 24 * time.Hour}, {&o.LateEvery, time.Hour}, {&o.Every, time.Minute}} {
+	}{{&o.Delay, 6 * time.Hour}, {&o.EraseWithin, 24 * time.Hour}, {&o.Interval, DefaultInterval}} {
 		if *d.value == 0 {
 			*d.value = d.def
 		}
+	}
+	if o.Every == 0 {
+		o.Every = min(time.Minute, o.Interval)
 	}
 	if o.MinRows == 0 {
 		o.MinRows = DefaultMinRows
@@ -76,8 +79,11 @@ func (o *Options) setDefaults() {
 	}
 }
 
+// DefaultInterval leaves five minutes for writing, if the archive is to be at most ten minutes behind.
+const DefaultInterval = 5 * time.Minute
+
 const (
-	// patience is how long to wait for newer events: a day is archived when later events have
+	// patience is how long to wait for newer events: a day is sealed when later events have
 	// arrived, or none for this long.
 	patience = 24 * time.Hour
 	// sweepEvery is how often unused files are deleted.
@@ -99,29 +105,37 @@ type Archive struct {
 	status status
 
 	// Only used by Run, after this node has become the leader.
-	days          map[int32]*daily
-	table         *lakehouse.Table // nil if it must be read again
-	replaced      []string         // keys of files that no manifest names any more
-	replacedBytes int64
-	erased        Erased
-	erasedV       string
-	persons       Persons
-	personsV      string
-	governed      governed
-	erasedSeen    uint64    // latest known deletion,
-	erasedAt      time.Time // and when it was first seen
-	swept         time.Time
-	tablesAt      time.Time // when the derived tables were up to date
-	wrote         bool      // whether a day was written after the identity graph
-	encrypting    bool      // whether a day was encrypted in this round; others wait for the next one
+	days         map[int32]*daily
+	table        *lakehouse.Table // nil if it must be read again
+	isUnsynced   bool             // whether days have changed since the table did
+	replaced     replacedFiles
+	appendedAt   time.Time // when new events were last looked for
+	appended     appended
+	erased       Erased
+	erasedV      string
+	persons      Persons
+	personsV     string
+	personsAt    time.Time     // when they were last written,
+	personsPause time.Duration // and how long to wait after that
+	governed     governed
+	erasedSeen   uint64    // latest known deletion,
+	erasedAt     time.Time // and when it was first seen
+	swept        time.Time
+	tablesAt     time.Time // when the derived tables were up to date
+	encrypting   bool      // whether a day was encrypted in this round; others wait for the next one
+}
+
+// appended says that the archive has all events that were stored until a time, except those of some days that are yet to be sealed.
+type appended struct {
+	at     time.Time
+	except []int32
 }
 
 // daily is a manifest in the store.
 type daily struct {
 	Day
 	version string
-	lateAt  time.Time // when late events were last written
-	refused string    // state of the store in which rows were missing without an explanation
+	refused string // state of the store in which rows were missing without an explanation
 }
 
 // New returns the archive of a store. Run writes it.
@@ -161,7 +175,11 @@ func (t *Archive) Round(ctx context.Context) error {
 		t.status.follow()
 		return nil
 	}
+	t.status.lead(t.opts.Now())
 	err := t.round(ctx)
+	if err != nil {
+		t.appendedAt = time.Time{} // the next round must not look fine only because it does less
+	}
 	if errors.Is(err, objstore.ErrChanged) {
 		t.days = nil // another node was the leader; read what it did
 	}
@@ -176,81 +194,111 @@ func (t *Archive) round(ctx context.Context) error {
 			return err
 		}
 	}
-	if t.table == nil {
-		if err := t.syncTable(ctx); err != nil {
-			return err
-		}
+	if err := t.syncTable(ctx); err != nil {
+		return err
 	}
 	view, err := t.events.View()
 	if err != nil {
 		return err
 	}
-	due := t.due(view)
+	days := t.daysOf(view)
 	index := view.Erasures()
-	through := view.DataThrough
 	empty := view.Empty()
 	view.Release()
 	if empty && len(t.days) > 0 {
 		return fmt.Errorf("the store is empty: %w", ErrOlder)
 	}
 	erasing := t.erasingNow(index)
-	var failures []error
-	var stopped error
-	older := t.writeGovernance(ctx, erasing) // first, because restored stores must reject deleted users from now on
-	if older != nil && !errors.Is(older, ErrOlder) {
-		return older
+	failed := &failures{}
+	failed.older = t.writeGovernance(ctx, erasing) // first, because restored stores must reject deleted users from now on
+	if failed.older != nil && !errors.Is(failed.older, ErrOlder) {
+		return failed.older
 	}
-	for _, day := range due {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := t.reconcile(ctx, day, through, erasing); err != nil {
-			if errors.Is(err, objstore.ErrChanged) || ctx.Err() != nil {
-				return err
-			}
-			if errors.Is(err, objstore.ErrDenied) || errors.Is(err, objstore.ErrFull) {
-				stopped = err
-				break
-			}
-			switch {
-			case errors.Is(err, ErrOlder):
-				older = cmp.Or(older, err) // only this day failed; continue with the others
-			default:
-				failures = append(failures, err)
-			}
-			if len(failures) >= maxFailures {
-				break
-			}
-		}
+	stopped := t.writeDays(ctx, days, erasing, failed)
+	if errors.Is(stopped, objstore.ErrChanged) || ctx.Err() != nil {
+		return cmp.Or(stopped, ctx.Err())
 	}
-	if err := t.removeReplaced(ctx); err != nil || stopped != nil {
-		return cmp.Or(stopped, err)
+	u := routine
+	if erasing {
+		u = urgent
 	}
-	if err := errors.Join(append(failures, older)...); err != nil {
+	// Files that wait for their readers can have deleted events that the current ones never had.
+	t.replaced.isUrgent = t.replaced.isUrgent || erasing || errors.Is(stopped, objstore.ErrFull)
+	if err := cmp.Or(stopped, t.removeReplaced(ctx), failed.all()); err != nil {
 		return err
 	}
-	if err := t.writePersons(ctx, erasing); err != nil {
+	if err := t.writePersons(ctx, u); err != nil {
 		return err
 	}
-	if err := t.writeTables(ctx, erasing); err != nil {
+	if err := t.writeTables(ctx, u); err != nil {
 		return err
 	}
-	if erasing && t.erased.Erasures != index {
-		if err := t.replaceErased(ctx, index); err != nil {
-			return err
-		}
+	if err := t.removeReplaced(ctx); err != nil {
+		return err
 	}
-	if now := t.opts.Now(); now.Sub(t.swept) >= sweepEvery || now.Before(t.swept) {
+	if now := t.opts.Now(); !isWithin(now, t.swept, sweepEvery) {
 		if err := t.sweep(ctx); err != nil {
 			return err
 		}
 		t.swept = now
+	}
+	if erasing && t.erased.Erasures != index {
+		return t.replaceErased(ctx, index)
+	}
+	return nil
+}
+
+// isWithin reports whether less than a duration has passed since a time. It has not if the clock was set back.
+func isWithin(now, since time.Time, d time.Duration) bool {
+	return now.Sub(since) < d && !now.Before(since)
+}
+
+// writeDays brings the files of all days up to date. That can take hours, so new events are added in between.
+func (t *Archive) writeDays(ctx context.Context, days []int32, erasing bool, failed *failures) error {
+	if err := t.appendIfDue(ctx, failed); err != nil {
+		return err
+	}
+	for _, day := range days {
+		if err := failed.add(ctx, day, t.reconcile(ctx, day, erasing)); err != nil {
+			return err
+		}
+		if err := t.appendIfDue(ctx, failed); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
 // maxFailures is the number of failed days that ends a round.
 const maxFailures = 3
+
+// failures are the errors of single days in a round.
+type failures struct {
+	older  error // the first ErrOlder
+	others []error
+}
+
+// add records the result of writing a day. It returns an error if the round cannot continue with other days.
+func (f *failures) add(ctx context.Context, day int32, err error) error {
+	if err == nil {
+		return ctx.Err()
+	}
+	err = fmt.Errorf("write %s to the archive: %w", dayName(day), err)
+	affectsAll := errors.Is(err, objstore.ErrChanged) || errors.Is(err, objstore.ErrDenied) || errors.Is(err, objstore.ErrFull)
+	switch {
+	case affectsAll || ctx.Err() != nil:
+		return err
+	case errors.Is(err, ErrOlder):
+		f.older = cmp.Or(f.older, err)
+		return nil
+	}
+	if f.others = append(f.others, err); len(f.others) >= maxFailures {
+		return f.all()
+	}
+	return nil
+}
+
+func (f *failures) all() error { return errors.Join(append(f.others, f.older)...) }
 
 // load reads the state of the archive after this node has become the leader.
 func (t *Archive) load(ctx context.Context) error {
@@ -292,7 +340,10 @@ func (t *Archive) load(ctx context.Context) error {
 		return err
 	}
 	t.table = nil
-	t.replaced, t.replacedBytes = nil, 0 // sweep finds them
+	t.replaced = replacedFiles{} // sweep finds them
+	t.appendedAt = time.Time{}
+	t.appended = appended{}
+	t.personsAt = time.Time{}
 	// It is unknown how long deletions have been pending, so apply them immediately.
 	t.days = days
 	t.swept = time.Time{}
@@ -301,21 +352,31 @@ func (t *Archive) load(ctx context.Context) error {
 	return nil
 }
 
-// due returns the days that are over or have files.
-func (t *Archive) due(view *engine.View) []int32 {
-	over := map[int32]bool{}
-	last := segment.Day(t.opts.Now().Add(-t.opts.Delay).UnixMicro()) - 1
+// daysOf returns the days that have events or files.
+func (t *Archive) daysOf(view *engine.View) []int32 {
+	days := map[int32]bool{}
 	for _, r := range view.Segments {
-		r.Days(func(day int32, _ []segment.Section) {
-			if day <= last {
-				over[day] = true
-			}
-		})
+		r.Days(func(day int32, _ []segment.Section) { days[day] = true })
 	}
 	for day := range t.days {
-		over[day] = true
+		days[day] = true
 	}
-	return slices.Sorted(maps.Keys(over))
+	return slices.Sorted(maps.Keys(days))
+}
+
+// isOver reports whether the events of a day have had time to arrive.
+func (t *Archive) isOver(view *engine.View, day int32) bool {
+	end := time.UnixMicro(int64(day+1) * segment.MicrosPerDay)
+	wait := t.opts.Delay
+	if view.DataThrough < end.UnixMicro() {
+		wait += patience
+	}
+	return !t.opts.Now().Before(end.Add(wait))
+}
+
+// hasDeleted reports whether the files of a day can have events that were deleted in a view.
+func (t *Archive) hasDeleted(view *engine.View, d *Day) bool {
+	return view.Erasures() != d.Erasures && view.Erasures() != t.erased.Erasures
 }
 
 // erasingNow reports whether it is time to apply deletions to files.
@@ -332,8 +393,8 @@ func (t *Archive) erasingNow(index uint64) bool {
 	return now.Sub(t.erasedAt) >= t.opts.EraseWithin/2
 }
 
-// reconcile updates the files of a day to match the store.
-func (t *Archive) reconcile(ctx context.Context, day int32, through int64, erasing bool) error {
+// reconcile seals a day, removes what was deleted from its files, and merges small ones.
+func (t *Archive) reconcile(ctx context.Context, day int32, erasing bool) error {
 	view, err := t.events.View()
 	if err != nil {
 		return err
@@ -341,36 +402,21 @@ func (t *Archive) reconcile(ctx context.Context, day int32, through int64, erasi
 	defer view.Release()
 	rows, err := rowsOf(view, day)
 	if err != nil {
-		return fmt.Errorf("count events of %s: %w", dayName(day), err)
+		return fmt.Errorf("count events: %w", err)
 	}
-	if err := t.reconcileWith(ctx, view, day, rows, through, erasing); err != nil {
-		return fmt.Errorf("write %s to the archive: %w", dayName(day), err)
-	}
-	return nil
-}
-
-func (t *Archive) reconcileWith(ctx context.Context, view *engine.View, day int32, rows, through int64,
-	erasing bool,
-) error {
 	have := t.days[day]
-	now := t.opts.Now()
-	end := time.UnixMicro(int64(day+1) * segment.MicrosPerDay)
 	switch {
-	case have == nil && (rows == 0 || through < end.UnixMicro() && now.Before(end.Add(t.opts.Delay+patience))):
+	case have == nil && (rows == 0 || !t.isOver(view, day)):
 		return nil
 	case have == nil:
-		t.tablesAt = time.Time{}
 		return t.seal(ctx, view, day)
-	case view.Erasures() != have.Erasures && view.Erasures() != t.erased.Erasures:
-		if !erasing {
-			return nil
-		}
+	case erasing && t.hasDeleted(view, &have.Day):
 		same, err := t.same(ctx, view, day)
 		if err != nil || same {
 			return err
 		}
 		return t.rewrite(ctx, view, day)
-	case rows < have.Rows:
+	case rows < have.Rows && !t.hasDeleted(view, &have.Day):
 		state := fmt.Sprintf("%s %d", view.Fingerprint(), rows)
 		if have.refused == state {
 			return ErrOlder // nothing has changed since all files were read
@@ -380,22 +426,14 @@ func (t *Archive) reconcileWith(ctx context.Context, view *engine.View, day int3
 			have.refused = state
 		}
 		return err
-	case rows == have.Rows && !t.encrypting && slices.ContainsFunc(have.Files, t.hasOtherKey):
+	case have.Open && t.isOver(view, day):
+		return t.sealOpen(ctx, view, day, rows)
+	case !t.encrypting && !t.hasDeleted(view, &have.Day) && slices.ContainsFunc(have.Files, t.hasOtherKey):
 		t.encrypting = true
 		return t.rewrite(ctx, view, day)
-	case rows > have.Rows && now.Sub(have.lateAt) >= t.opts.LateEvery:
-		have.lateAt = now
-		ok, err := t.late(ctx, view, day, rows)
-		if err == nil && !ok {
-			err = t.rewrite(ctx, view, day)
-		}
-		if err != nil {
-			return err
-		}
-		if count := len(slices.DeleteFunc(slices.Clone(t.days[day].Files),
-			func(f File) bool { return !f.Late })); count > maxLateFiles {
-			return t.mergeLate(ctx, view, day)
-		}
+	}
+	if files := t.toMerge(&have.Day); files != nil {
+		return t.merge(ctx, view, day, files)
 	}
 	return nil
 }
@@ -405,64 +443,26 @@ func (t *Archive) hasOtherKey(f File) bool {
 	return t.opts.Keys != nil && f.Encryption != t.opts.Keys.name()
 }
 
-// commit replaces the manifest of a day. Files that it no longer names are deleted at the end of the
-// round.
-func (t *Archive) commit(ctx context.Context, day int32, d *Day) error {
+// commit replaces the manifest of a day, and discards the files that it no longer names.
+func (t *Archive) commit(ctx context.Context, day int32, d *Day, u urgency) error {
 	d.Changed = stamp(t.opts.Now())
-	slices.SortFunc(d.Files, func(a, b File) int {
-		if a.Key < b.Key {
-			return -1
-		}
-		return 1
-	})
-	version, lateAt := "", time.Time{}
-	var old []File
-	if have := t.days[day]; have != nil {
-		version = have.version
-		old = have.Files
-		lateAt = have.lateAt
-	}
-	next, err := replaceJSON(ctx, t.store, manifestKey(day), d, version)
+	slices.SortFunc(d.Files, func(a, b File) int { return cmp.Compare(a.Key, b.Key) })
+	have := cmp.Or(t.days[day], &daily{})
+	next, err := replaceJSON(ctx, t.store, manifestKey(day), d, have.version)
 	if err != nil {
 		return err
 	}
-	t.days[day] = &daily{Day: *d, version: next, lateAt: lateAt}
-	t.wrote = true
-	t.opts.Logger.Info("day written to the archive", "date", d.Date, "files", len(d.Files), "events", d.Rows)
-	t.replaced = slices.DeleteFunc(t.replaced, d.names) // equal content has the same key
-	for i := range old {
-		if !d.names(old[i].Key) {
-			t.replaced = append(t.replaced, old[i].Key)
-			t.replacedBytes += old[i].Bytes
+	t.days[day] = &daily{Day: *d, version: next}
+	t.isUnsynced = true
+	for i := range have.Files {
+		if f := &have.Files[i]; !d.names(f.Key) {
+			t.discard(f.Key, f.Bytes, u)
 		}
 	}
-	switch {
-	case len(t.replaced) == 0:
-		return t.syncTable(ctx)
-	case t.replacedBytes >= maxReplacedBytes:
+	if t.replaced.urgentBytes >= maxUrgentBytes {
 		return t.removeReplaced(ctx)
 	}
 	return nil
-}
-
-// maxReplacedBytes is the size of replaced files that are kept until the end of a round.
-const maxReplacedBytes = 4 << 30
-
-// removeReplaced deletes replaced files after the Iceberg table no longer refers to them. This
-// happens once a round, because it makes the queries fail that are reading the table.
-func (t *Archive) removeReplaced(ctx context.Context) error {
-	if len(t.replaced) == 0 {
-		return nil
-	}
-	synced := t.syncTable(ctx)
-	if synced != nil && !errors.Is(synced, objstore.ErrFull) { // without space, deleting is all that helps
-		return synced
-	}
-	if err := t.remove(ctx, t.replaced); err != nil {
-		return err
-	}
-	t.replaced, t.replacedBytes = nil, 0
-	return synced
 }
 
 func (d *Day) names(key string) bool {

@@ -163,21 +163,32 @@ func takeCensus(view *engine.View, day int32) (*census, error) {
 				c.groups[group{s.Event(), names[sources[i]], hourOf(segment.KeyTime(k, day), day)}]++
 			}
 		}
-		columns, err := s.AllColumns()
-		if err != nil {
-			return err
+		if c.paths[s.Event()] == nil {
+			c.paths[s.Event()] = parquet.Paths{}
 		}
-		paths := c.paths[s.Event()]
-		if paths == nil {
-			paths = parquet.Paths{}
-			c.paths[s.Event()] = paths
-		}
-		for _, col := range columns {
-			paths[parquet.Path{Path: col.Path(), Kind: col.Kind()}] += col.Present()
-		}
-		return nil
+		return countPaths(s, c.paths[s.Event()])
 	})
 	return c, err
+}
+
+func countPaths(s *segment.Section, paths parquet.Paths) error {
+	columns, err := s.AllColumns()
+	for _, col := range columns {
+		paths[parquet.Path{Path: col.Path(), Kind: col.Kind()}] += col.Present()
+	}
+	return err
+}
+
+// schemaOf returns the columns for all events of a day. Unlike a census, it reads no rows.
+func schemaOf(view *engine.View, day int32) (*parquet.Schema, error) {
+	paths := parquet.Paths{}
+	err := eachSection(view, day, func(s *segment.Section) error {
+		if _, n, err := view.Left(s); err != nil || n == 0 {
+			return err
+		}
+		return countPaths(s, paths)
+	})
+	return parquet.NewSchema(paths), err
 }
 
 // schema returns the columns for some events, or for all if events is nil.

@@ -18,7 +18,7 @@ import (
 // ErrOlder is wrapped if the archive contains events that the store does not, and neither a
 // deletion nor the retention explains it: the store was restored from a backup, or the archive
 // belongs to another one.
-var ErrOlder = errors.New("the archive contains events that are missing in this store but were not deleted; restore them first (spoor replay), or choose another archive")
+var ErrOlder = errors.New("the archive contains events that are missing in this store but were not deleted; restore them (spoor replay) and start once with --archive-adopt, or choose another archive")
 
 // known is an event in an archive file. One per event of a day is in memory while the day is
 // compared: 32 bytes.
@@ -88,6 +88,22 @@ type compared struct {
 	fresh   int64   // events that are in no file
 	expired bool    // whether something is beyond the retention time
 	all     sum     // of the view
+	buf     []byte
+}
+
+// add adds an event of a file, and returns it until the next call.
+func (c *compared) add(e *parquet.Event, file int) *known {
+	k := known{id: idOf(e.ID), file: int32(file)}
+	k.sum, c.buf = sumOf(e.JSON, e.Source, e.ReceivedAt, c.buf)
+	c.rows = append(c.rows, k)
+	return &c.rows[len(c.rows)-1]
+}
+
+// sort prepares find, which returns the first of equal ids.
+func (c *compared) sort() {
+	slices.SortFunc(c.rows, func(a, b known) int {
+		return cmp.Or(bytes.Compare(a.id[:], b.id[:]), cmp.Compare(a.file, b.file))
+	})
 }
 
 func (c *compared) find(id [16]byte) *known {
@@ -112,29 +128,24 @@ func (t *Archive) compare(ctx context.Context, view *engine.View, day int32) (*c
 	c := &compared{rows: make([]known, 0, have.Rows), dirty: make([]bool, len(have.Files))}
 	expired := map[string]bool{}
 	for i := range have.Files {
-		var buf []byte
 		err := t.eachOf(ctx, &have.Files[i], func(e *parquet.Event) error {
-			k := known{id: idOf(e.ID), file: int32(i)}
-			k.sum, buf = sumOf(e.JSON, e.Source, e.ReceivedAt, buf)
 			goes, asked := expired[string(e.Name)]
 			if !asked {
 				goes = view.Expired(string(e.Name), day)
 				expired[string(e.Name)] = goes
 			}
-			k.expires = goes
-			c.rows = append(c.rows, k)
+			c.add(e, i).expires = goes
 			return nil
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
-	slices.SortFunc(c.rows, func(a, b known) int {
-		return cmp.Or(bytes.Compare(a.id[:], b.id[:]),
-			cmp.Compare(a.file, b.file))
-	})
+	c.sort()
+	mayErase := view.Erasures() > max(have.Erasures, t.erased.Erasures) && view.AppliedIndex >= have.Through
 	for i := 1; i < len(c.rows); i++ {
-		if c.rows[i].id == c.rows[i-1].id {
+		// An event can be deleted and stored again before the deletion reaches the files. Then one copy stays unseen below.
+		if c.rows[i].id == c.rows[i-1].id && !mayErase {
 			return nil, fmt.Errorf("%w: an event of %s is in both %s and %s", ErrDamaged, have.Date,
 				have.Files[c.rows[i-1].file].Key, have.Files[c.rows[i].file].Key)
 		}
@@ -157,14 +168,13 @@ func (t *Archive) compare(ctx context.Context, view *engine.View, day int32) (*c
 	if err != nil {
 		return nil, err
 	}
-	mayErase := view.Erasures() > max(have.Erasures, t.erased.Erasures) && view.AppliedIndex >= have.Through
 	for i := range c.rows {
 		k := &c.rows[i]
 		if k.seen {
 			continue
 		}
 		if !k.expires && !mayErase {
-			return nil, fmt.Errorf("%s: %w", have.Date, ErrOlder)
+			return nil, ErrOlder
 		}
 		c.expired = c.expired || k.expires
 		c.dirty[k.file] = true
@@ -199,56 +209,24 @@ func (t *Archive) rewrite(ctx context.Context, view *engine.View, day int32) err
 			return err
 		}
 	}
-	d.Rows = c.all.rows
-	d.Sum = hexOf(c.all.hash)
-	d.Who = hexOf(c.all.who)
-	d.Received = c.all.received
+	c.all.describe(d)
 	d.Through, d.Erasures = view.AppliedIndex, view.Erasures()
-	return t.commit(ctx, day, d)
+	return t.commit(ctx, day, d, urgent)
 }
 
 func (t *Archive) addFresh(ctx context.Context, view *engine.View, day int32, c *compared, d *Day) error {
-	q, err := dayQuery(day, nil, 0)
+	file, err := t.writeLate(ctx, view, day, 0, d, func(row *event.Row) bool { return c.find(idOf(row.ID)) == nil })
 	if err != nil {
 		return err
 	}
-	count, err := takeCensus(view, day)
-	if err != nil {
-		return err
+	defer file.drop(t.shop.fs)
+	if file == nil || int64(file.w.Rows()) != c.fresh {
+		return errors.New("the number of late events changed while they were written")
 	}
-	ok, err := t.writeLate(ctx, view, day, q, count.schema(nil), d, &sum{}, c.fresh,
-		func(row *event.Row) bool { return c.find(idOf(row.ID)) == nil })
-	if err == nil && !ok {
-		err = fmt.Errorf("the number of late events of %s changed while they were written", dayName(day))
-	}
-	return err
+	return t.publish(ctx, file, day, nil, d)
 }
 
-// maxLateFiles is the number of late files of a day that triggers merging them.
-const maxLateFiles = 16
-
-// mergeLate merges the late files of a day.
-func (t *Archive) mergeLate(ctx context.Context, view *engine.View, day int32) error {
-	c, err := t.compare(ctx, view, day)
-	if err != nil {
-		return err
-	}
-	d := t.days[day].clone()
-	for i := range d.Files {
-		if c.dirty[i] {
-			return t.rewrite(ctx, view, day) // apply the deletion first
-		}
-	}
-	for i := range d.Files {
-		c.dirty[i] = d.Files[i].Late
-	}
-	if err := t.rewriteFiles(ctx, view, day, c, d, becauseMerged); err != nil {
-		return err
-	}
-	return t.commit(ctx, day, d)
-}
-
-// rewriteFiles rewrites the changed files of a day from the view, several at a time.
+// rewriteFiles rewrites the changed files of a day from the view, several at a time. Those of late events become one.
 func (t *Archive) rewriteFiles(ctx context.Context, view *engine.View, day int32, c *compared, d *Day,
 	reason string,
 ) error {
@@ -262,14 +240,18 @@ func (t *Archive) rewriteFiles(ctx context.Context, view *engine.View, day int32
 	}
 	old := t.days[day].Files
 	var targets [][]int // each element is a file to write, and lists the old files it replaces
+	var late []int
 	for i := range old {
 		switch {
 		case !c.dirty[i]:
-		case reason == becauseMerged && len(targets) > 0:
-			targets[0] = append(targets[0], i)
+		case old[i].Late:
+			late = append(late, i)
 		default:
 			targets = append(targets, []int{i})
 		}
+	}
+	if late != nil {
+		targets = append(targets, late)
 	}
 	for chunk := range slices.Chunk(targets, maxOpenFiles) {
 		if err := t.rewriteSome(ctx, view, day, chunk, c, count, there, d); err != nil {
@@ -316,9 +298,7 @@ func (t *Archive) rewriteSome(ctx context.Context, view *engine.View, day int32,
 	open := make([]*output, len(targets))
 	defer func() {
 		for _, o := range open {
-			if o != nil {
-				o.drop(t.shop.fs)
-			}
+			o.drop(t.shop.fs)
 		}
 	}()
 	schema := count.schema(events)
@@ -337,8 +317,12 @@ func (t *Archive) rewriteSome(ctx context.Context, view *engine.View, day int32,
 			if f.Hour != nil {
 				at.hour = *f.Hour
 			}
+			kind := baseFile
+			if f.Late {
+				kind = d.lateKind()
+			}
 			var err error
-			if open[i], err = t.shop.output(at, f.Late, schema); err != nil {
+			if open[i], err = t.shop.output(at, kind, schema); err != nil {
 				return err
 			}
 		}

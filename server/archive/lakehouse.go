@@ -11,6 +11,9 @@ import (
 // syncTable makes the Iceberg table contain the files of all days. Replaced files must be deleted
 // after it, so that readers of the table find what it names.
 func (t *Archive) syncTable(ctx context.Context) (err error) {
+	if t.table != nil && !t.isUnsynced {
+		return nil
+	}
 	defer func() {
 		if err != nil {
 			t.table = nil // read again what was committed
@@ -31,11 +34,11 @@ func (t *Archive) syncTable(ctx context.Context) (err error) {
 		}
 		days[d.Date] = files
 	}
-	expired, err := t.table.Sync(ctx, days)
-	if expired {
-		t.swept = time.Time{} // also delete the metadata of earlier snapshots
+	if err := t.table.Sync(ctx, days); err != nil {
+		return err
 	}
-	return err
+	t.isUnsynced = false
+	return nil
 }
 
 func tableFile(f *File) (lakehouse.File, error) {

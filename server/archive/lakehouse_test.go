@@ -64,12 +64,12 @@ func (table *iceTable) columns() (names []string) {
 func (w *world) checkTable() {
 	w.t.Helper()
 	named := map[string]int64{}
-	for _, d := range w.days() {
+	for _, d := range w.allDays() {
 		for _, f := range d.Files {
 			named[f.Key] = f.Rows
 		}
 	}
-	if len(w.days()) == 0 {
+	if len(w.allDays()) == 0 {
 		return
 	}
 	table := w.table()
@@ -103,7 +103,7 @@ func TestTheTableFollowsThePropertiesOfEvents(t *testing.T) {
 	w.fill(3, 50, 1)
 	w.at(3, 2)
 	w.round()
-	require.Len(t, w.table().Snapshots, 2, "one for each day")
+	require.Len(t, w.table().Snapshots, 3, "one for the open day, and one for each sealed one")
 	require.NotContains(t, w.table().columns(), "properties/coupon:str")
 
 	w.send("", `{"eventId":"c1","eventName":"view","userId":"gone","timestamp":"2026-05-01T10:00:00Z","properties":{"coupon":"X","Coupon":"Y"}}`)
@@ -111,8 +111,8 @@ func TestTheTableFollowsThePropertiesOfEvents(t *testing.T) {
 	w.restart()
 	w.round()
 	table := w.table()
-	require.Len(t, table.Snapshots, 3)
-	require.Equal(t, "append", table.Snapshots[2].Summary["operation"])
+	require.Len(t, table.Snapshots, 4)
+	require.Equal(t, "append", table.Snapshots[3].Summary["operation"])
 	require.Contains(t, table.columns(), "properties/Coupon:str")
 	require.NotContains(t, table.columns(), "properties/coupon:str", "engines that ignore case could not read both")
 	require.Contains(t, table.Properties["schema.name-mapping.default"], "properties/Coupon:str")

@@ -1,8 +1,9 @@
 // Package archive keeps all events long-term as Parquet files in a directory or object storage, for
 // other engines and for restoring a store.
 //
-// When a day is over and late events have had time to arrive, the leader writes its events to
-// files, uploads and verifies them, and names them in the day's manifest. Only files in a manifest
+// Every few minutes, the leader writes the new events of each day to a file, uploads and verifies it,
+// and names it in the day's manifest. When a day is over and late events have had time to arrive, it is
+// sealed: files by event, source and hour replace the small ones. Only files in a manifest
 // count. Everything follows from the current state of the store, so each step can be interrupted,
 // and another leader continues from the manifests.
 //
@@ -13,7 +14,8 @@
 //	manifest/governance.json                           settings for a restored store, see Governance
 //	governance/documents-SHA.ndjson, refused-, letters-, deleted-
 //	events/date=2026-05-01/hour=13/event=E/source=S/base-SHA.parquet
-//	events/date=2026-05-01/hour=all/event=_rest/source=_rest/late-SHA.parquet
+//	events/date=2026-05-01/hour=all/event=_rest/source=_rest/late-SHA.parquet     added after the day was sealed
+//	events/date=2026-05-02/hour=all/event=_rest/source=_rest/recent-SHA.parquet   of a day that is open
 //	events/metadata/                                   the same files as an Iceberg table, see package lakehouse
 //	people/, identity/, sessions/, dead_letters/       further Iceberg tables, see derived
 //	manifest/tables/people.json                        their files, see tableManifest
@@ -90,6 +92,15 @@ func dayName(day int32) string {
 func manifestKey(day int32) string { return manifestDir + "date=" + dayName(day) + ".json" }
 
 func dayDir(day int32) string { return eventsDir + "date=" + dayName(day) + "/" }
+
+// fileKind is how the name of a file of events begins.
+type fileKind string
+
+const (
+	baseFile   fileKind = "base-"
+	lateFile   fileKind = "late-"
+	recentFile fileKind = "recent-"
+)
 
 // place is the location of a file in the layout.
 type place struct {

@@ -21,7 +21,9 @@ const manifestVersion = 1
 type Day struct {
 	Version int    `json:"version"`
 	Date    string `json:"date"` // 2026-05-01, in UTC
-	Rows    int64  `json:"rows"`
+	// Open says that the day is not sealed yet: more events are expected, and its files are in the order of their arrival.
+	Open bool  `json:"open,omitzero"`
+	Rows int64 `json:"rows"`
 	// Sum is the sum of the hashes of all events, modulo 2^64, in hexadecimal.
 	Sum string `json:"sum"`
 	// Who is the same for the ids of events and persons; older versions did not write it.
@@ -51,7 +53,7 @@ type File struct {
 	Event  string `json:"event,omitempty"`
 	Source string `json:"source,omitempty"`
 	Hour   *int   `json:"hour,omitempty"`
-	Late   bool   `json:"late,omitzero"` // whether it contains events that arrived after the day was archived
+	Late   bool   `json:"late,omitzero"` // whether it was appended, before or after the day was sealed
 	// Encryption names the key of the file; it is empty if the file is not encrypted.
 	Encryption string `json:"encryption,omitempty"`
 
@@ -99,6 +101,8 @@ type Persons struct {
 	Through  uint64 `json:"through"`
 	Erasures uint64 `json:"erasures"`
 	At       string `json:"at"`
+	// Gone are the keys of earlier files that may not be deleted yet.
+	Gone []string `json:"gone,omitempty"`
 }
 
 // owner identifies the store that an archive belongs to.
@@ -163,10 +167,11 @@ func Days(ctx context.Context, store objstore.Store) ([]Day, error) {
 	return out, err
 }
 
-// Sealed reports whether an archive has a day.
+// Sealed reports whether an archive has a day in its final layout.
 func Sealed(ctx context.Context, store objstore.Store, day int32) (bool, error) {
-	_, found, err := readJSON(ctx, store, manifestKey(day), &Day{})
-	return found, err
+	var d Day
+	_, found, err := readJSON(ctx, store, manifestKey(day), &d)
+	return found && !d.Open, err
 }
 
 // ReadPersons returns the file with the identity graph, or nil.
@@ -199,6 +204,14 @@ func (d *Day) retire(key, reason string, left int64, erasures uint64, at string)
 	})
 	d.Gone = d.Gone[max(0, len(d.Gone)-maxGone):]
 	d.Files = slices.Delete(d.Files, i, i+1)
+}
+
+// lateKind returns the kind of the files that are appended to the day.
+func (d *Day) lateKind() fileKind {
+	if d.Open {
+		return recentFile
+	}
+	return lateFile
 }
 
 // clone returns a deep copy.

@@ -27,7 +27,7 @@ func hexSum(h hash.Hash) []byte { return hex.AppendEncode(nil, h.Sum(nil)) }
 // output is a file of events being written locally.
 type output struct {
 	place    place
-	late     bool
+	kind     fileKind
 	path     string
 	f        vfs.File
 	buf      *bufio.Writer
@@ -67,12 +67,43 @@ func (w *workshop) create() (vfs.File, string, error) {
 	return f, name, nil
 }
 
-func (w *workshop) output(p place, late bool, schema *parquet.Schema) (*output, error) {
+// localFile is a complete temporary file. Its Key is for the caller to set.
+type localFile struct {
+	Part
+	content vfs.File
+	drop    func() // deletes it
+}
+
+// write creates a temporary file with the output of rows.
+func (w *workshop) write(rows func(io.Writer) (int64, error)) (*localFile, error) {
 	f, name, err := w.create()
 	if err != nil {
 		return nil, err
 	}
-	o := &output{place: p, late: late, path: name, f: f, hash: newHash(), key: w.keys.name()}
+	file := &localFile{content: f, drop: func() {
+		_ = f.Close()
+		_ = w.fs.Remove(name)
+	}}
+	h := newHash()
+	buf := bufio.NewWriterSize(f, outputBytes)
+	if file.Rows, err = rows(io.MultiWriter(buf, h)); err == nil {
+		err = buf.Flush()
+	}
+	if err != nil {
+		file.drop()
+		return nil, err
+	}
+	file.Bytes = f.Size()
+	file.SHA256 = string(hexSum(h))
+	return file, nil
+}
+
+func (w *workshop) output(p place, kind fileKind, schema *parquet.Schema) (*output, error) {
+	f, name, err := w.create()
+	if err != nil {
+		return nil, err
+	}
+	o := &output{place: p, kind: kind, path: name, f: f, hash: newHash(), key: w.keys.name()}
 	o.buf = bufio.NewWriterSize(f, outputBytes)
 	o.w = parquet.NewWriter(io.MultiWriter(o.buf, o.hash), schema, w.keys.Parquet())
 	return o, nil
@@ -86,8 +117,11 @@ func (o *output) add(row *event.Row) error {
 	return o.w.Add(row)
 }
 
-// drop closes and deletes the file.
+// drop closes and deletes the file, if there is one.
 func (o *output) drop(fsys vfs.FS) {
+	if o == nil {
+		return
+	}
 	_ = o.f.Close()
 	_ = fsys.Remove(o.path) // the next start removes leftovers
 }
@@ -101,15 +135,11 @@ func (o *output) finish(day int32, now time.Time) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("write archive file: %w", err)
 	}
-	kind := "base-"
-	if o.late {
-		kind = "late-"
-	}
 	sum := string(hexSum(o.hash))
 	f := &File{
-		Key: o.place.dir(day) + kind + sum[:shaInName] + ".parquet", Rows: int64(o.w.Rows()), Bytes: o.f.Size(),
+		Key: o.place.dir(day) + string(o.kind) + sum[:shaInName] + ".parquet", Rows: int64(o.w.Rows()), Bytes: o.f.Size(),
 		SHA256: sum, Encryption: o.key,
-		Event: o.place.event, Source: o.place.source, Late: o.late, Written: stamp(now),
+		Event: o.place.event, Source: o.place.source, Late: o.kind != baseFile, Written: stamp(now),
 		MinTime: stamp(time.UnixMicro(o.min)), MaxTime: stamp(time.UnixMicro(o.max)),
 	}
 	if o.place.hour != allHours {

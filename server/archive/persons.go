@@ -1,99 +1,83 @@
 package archive
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"spoor/engine"
 	"spoor/engine/event"
-	"spoor/internal/vfs"
 	"spoor/server/archive/parquet"
 )
 
 const (
-	// personsEvery is how often the identity graph is checked for changes if no day was written.
-	// The file is always written as a whole.
-	personsEvery = time.Hour
+	// personsShare limits the time for the identity graph, which is always written as a whole, to one part in so many.
+	personsShare = 10
 	// maxPersonIDs is the maximum number of anonymousIds of a person in the file.
 	maxPersonIDs = 1 << 20
 )
 
-// writePersons writes the identity graph if it has changed and it is time.
-func (t *Archive) writePersons(ctx context.Context, erasing bool) error {
-	now := t.opts.Now()
-	if at, err := time.Parse(time.RFC3339, t.persons.At); err == nil && !erasing && !t.wrote &&
-		now.Sub(at) < personsEvery && !now.Before(at) {
+// writePersons writes the identity graph if it is time: to the file of persons, and to its Iceberg table.
+func (t *Archive) writePersons(ctx context.Context, u urgency) error {
+	began := t.opts.Now()
+	isBehind := t.personsAt.Before(t.appendedAt) || began.Before(t.personsAt)
+	if u == routine && (!isBehind || isWithin(began, t.personsAt, t.personsPause)) {
 		return nil
 	}
+	if err := t.replacePersons(ctx, u); err != nil {
+		return fmt.Errorf("write identity graph to the archive: %w", err)
+	}
+	if err := t.writeTable(ctx, identityTable, u); err != nil {
+		return err
+	}
+	t.personsAt = began
+	t.personsPause = personsShare * t.opts.Now().Sub(began)
+	return nil
+}
+
+func (t *Archive) replacePersons(ctx context.Context, u urgency) error {
 	view, err := t.events.View()
 	if err != nil {
 		return err
 	}
 	defer view.Release()
-	t.wrote = false
-	isCurrent := t.opts.Keys == nil || t.persons.Encryption == t.opts.Keys.name()
-	if isCurrent && view.AppliedIndex == t.persons.Through && view.Erasures() == t.persons.Erasures {
+	old := t.persons
+	isCurrent := t.opts.Keys == nil || old.Encryption == t.opts.Keys.name()
+	if isCurrent && view.AppliedIndex == old.Through && view.Erasures() == old.Erasures {
 		return nil
 	}
-	p, file, name, err := t.personsFile(view)
+	file, err := t.shop.write(func(w io.Writer) (int64, error) { return writeIdentity(w, view.Identity, t.opts.Keys) })
 	if err != nil {
 		return err
 	}
-	defer func() {
-		_ = file.Close()
-		_ = t.shop.fs.Remove(name)
-	}()
-	p.Version = manifestVersion
-	p.Through = view.AppliedIndex
-	p.Erasures = view.Erasures()
-	p.At = stamp(now)
-	old := t.persons.Key
-	if p.Key != old {
-		if err := upload(ctx, t.store, p.Key, file, p.Bytes, p.SHA256, nil); err != nil {
-			return fmt.Errorf("write identity graph to the archive: %w", err)
+	defer file.drop()
+	file.Key = personsDir + "persons-" + file.SHA256[:shaInName] + ".parquet"
+	p := Persons{
+		Version: manifestVersion, Key: file.Key, Rows: file.Rows, Bytes: file.Bytes, SHA256: file.SHA256, Encryption: t.opts.Keys.name(),
+		Through: view.AppliedIndex, Erasures: view.Erasures(), At: stamp(t.opts.Now()), Gone: old.Gone,
+	}
+	isReplacing := old.Key != "" && old.Key != p.Key
+	if isReplacing {
+		p.Gone = append(slices.Clone(old.Gone[max(0, len(old.Gone)-maxGone+1):]), old.Key)
+	}
+	if p.Key != old.Key {
+		if err := t.upload(ctx, file.Part, file.content, nil); err != nil {
+			return err
 		}
 	}
 	if t.personsV, err = replaceJSON(ctx, t.store, personsKey, p, t.personsV); err != nil {
 		t.days = nil
-		return fmt.Errorf("write identity graph to the archive: %w", err)
+		return err
 	}
-	t.persons = *p
-	if old != "" && old != p.Key {
-		return t.store.Remove(ctx, old)
+	t.persons = p
+	if isReplacing {
+		if old.Encryption != p.Encryption {
+			u = urgent
+		}
+		t.discard(old.Key, old.Bytes, u)
 	}
 	return nil
-}
-
-// personsFile writes the identity graph to a local file.
-func (t *Archive) personsFile(view *engine.View) (p *Persons, file vfs.File, name string, err error) {
-	file, name, err = t.shop.create()
-	if err != nil {
-		return nil, nil, "", err
-	}
-	defer func() {
-		if err != nil {
-			_ = file.Close()
-			_ = t.shop.fs.Remove(name)
-		}
-	}()
-	h := newHash()
-	buf := bufio.NewWriterSize(file, outputBytes)
-	rows, err := writeIdentity(io.MultiWriter(buf, h), view.Identity, t.opts.Keys)
-	if err == nil {
-		err = buf.Flush()
-	}
-	if err != nil {
-		return nil, nil, "", fmt.Errorf("write identity graph: %w", err)
-	}
-	sum := string(hexSum(h))
-	return &Persons{
-		Key: personsDir + "persons-" + sum[:shaInName] + ".parquet", Rows: rows,
-		Bytes: file.Size(), SHA256: sum, Encryption: t.opts.Keys.name(),
-	}, file, name, nil
 }
 
 // writeIdentity writes a file of persons.

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"path"
 	"strings"
 
 	"spoor/engine/objstore"
@@ -18,15 +19,20 @@ func (t *Archive) there(ctx context.Context, day int32) (map[string]int64, error
 	return out, err
 }
 
-// sweep deletes files that no manifest names: replaced ones immediately, others when they are so
-// old that nobody can be about to use them.
+// sweep deletes files that no manifest names: those that an earlier leader replaced immediately, others
+// when they are so old that nobody can be about to use them.
 func (t *Archive) sweep(ctx context.Context) error {
 	extra, err := t.table.Unused(ctx)
 	if err != nil {
 		return err
 	}
 	named, gone := map[string]bool{t.persons.Key: true}, map[string]bool{}
-	for _, d := range t.days {
+	for _, key := range t.persons.Gone {
+		gone[key] = true
+	}
+	sealed := map[string]bool{} // directories in which no manifest will name a recent file again
+	for day, d := range t.days {
+		sealed[restPlace.dir(day)] = !d.Open
 		for i := range d.Gone {
 			gone[d.Gone[i].Key] = true
 		}
@@ -36,10 +42,13 @@ func (t *Archive) sweep(ctx context.Context) error {
 	}
 	for _, dir := range []string{eventsDir, personsDir, governanceDir} {
 		err := t.store.List(ctx, dir, func(o objstore.Object) error {
-			if strings.HasPrefix(o.Key, lakehouse.Events.Dir()) {
+			isUsed := named[o.Key] || t.governed.names(o.Key) || t.replaced.has(o.Key)
+			if isUsed || strings.HasPrefix(o.Key, lakehouse.Events.Dir()) {
 				return nil
 			}
-			if !named[o.Key] && !t.governed.names(o.Key) && (gone[o.Key] || t.opts.Now().Sub(o.Changed) >= orphanAge) {
+			dir, name := path.Split(o.Key)
+			isReplaced := gone[o.Key] || sealed[dir] && strings.HasPrefix(name, string(recentFile))
+			if isReplaced || t.opts.Now().Sub(o.Changed) >= orphanAge {
 				extra = append(extra, o.Key)
 			}
 			return nil

@@ -24,10 +24,13 @@ import (
 // IdentityTable is the name of the table with the rows of the file of persons.
 const IdentityTable = "identity"
 
+// identityTable follows the events closely, because it says whose they are.
+var identityTable = derived{lakehouse.Spec{Name: IdentityTable, Columns: []parquet.Column{
+	{Name: "userId"}, {Name: "anonymousId"}, {Name: "traits"},
+}}, (*tableUpdate).identity}
+
+// derivedTables are the others, which take reading all days.
 var derivedTables = []derived{
-	{lakehouse.Spec{Name: IdentityTable, Columns: []parquet.Column{
-		{Name: "userId"}, {Name: "anonymousId"}, {Name: "traits"},
-	}}, (*tableUpdate).identity},
 	{lakehouse.Spec{Name: "dead_letters", Columns: []parquet.Column{
 		{Name: "eventId"},
 		{Name: "eventName"},
@@ -97,12 +100,15 @@ func (u *tableUpdate) deadLetters(ctx context.Context) error {
 	})
 }
 
-// sessions has a file for each day on which sessions begin.
+// sessions has a file for each sealed day on which sessions begin.
 func (u *tableUpdate) sessions(ctx context.Context) error {
 	activity := &activity{tableUpdate: u, sums: map[int32]string{}, names: make([]uint64, u.view.Identity.Persons())}
 	for _, day := range slices.Sorted(maps.Keys(u.days)) {
 		if err := ctx.Err(); err != nil {
 			return err
+		}
+		if u.days[day].Open {
+			continue
 		}
 		date := dayName(day)
 		source, err := activity.around(day, u.have[date])

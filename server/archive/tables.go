@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -28,7 +27,7 @@ type derived struct {
 
 // Tables returns the names of the Iceberg tables of an archive.
 func Tables() []string {
-	names := []string{lakehouse.Events.Name}
+	names := []string{lakehouse.Events.Name, identityTable.Name}
 	for _, d := range derivedTables {
 		names = append(names, d.Name)
 	}
@@ -59,35 +58,40 @@ type tablePart struct {
 type tableUpdate struct {
 	*Archive
 	spec       lakehouse.Spec
+	urgency    urgency
 	view       *engine.View     // rows are read later, so they are at least as new
 	stored     map[string]int64 // sizes of the data files before the update, by key
 	have, next map[string]tablePart
 }
 
 // writeTables updates the derived tables if it is time.
-func (t *Archive) writeTables(ctx context.Context, erasing bool) error {
+func (t *Archive) writeTables(ctx context.Context, u urgency) error {
 	now := t.opts.Now()
-	isRecent := now.Sub(t.tablesAt) < tablesEvery && !now.Before(t.tablesAt)
-	if len(t.days) == 0 || isRecent && !erasing {
+	if len(t.days) == 0 || u == routine && isWithin(now, t.tablesAt, tablesEvery) {
 		return nil
 	}
 	for _, d := range derivedTables {
-		if err := t.writeTable(ctx, d); err != nil {
-			return fmt.Errorf("write table %s to the archive: %w", d.Name, err)
+		if err := t.writeTable(ctx, d, u); err != nil {
+			return err
 		}
 	}
 	t.tablesAt = now
 	return nil
 }
 
-func (t *Archive) writeTable(ctx context.Context, d derived) error {
+func (t *Archive) writeTable(ctx context.Context, d derived, urgency urgency) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("write table %s to the archive: %w", d.Name, err)
+		}
+	}()
 	key := tablesDir + d.Name + ".json"
 	var m tableManifest
 	version, _, err := readJSON(ctx, t.store, key, &m)
 	if err != nil {
 		return err
 	}
-	u := &tableUpdate{Archive: t, spec: d.Spec, stored: map[string]int64{}, have: m.Parts, next: map[string]tablePart{}}
+	u := &tableUpdate{Archive: t, spec: d.Spec, urgency: urgency, stored: map[string]int64{}, have: m.Parts, next: map[string]tablePart{}}
 	err = t.store.List(ctx, d.Name+"/", func(o objstore.Object) error {
 		if partKey.MatchString(strings.TrimPrefix(o.Key, d.Name)) {
 			u.stored[o.Key] = o.Bytes
@@ -115,7 +119,7 @@ func (t *Archive) writeTable(ctx context.Context, d derived) error {
 // partKey matches the keys that put gives to files, after the name of the table.
 var partKey = regexp.MustCompile(`^/(date=[0-9-]+/)?part-[0-9a-f]{32}\.parquet$`)
 
-// replaceFiles makes the Iceberg table name the new files, and deletes the others with the snapshots that had them.
+// replaceFiles makes the Iceberg table name the new files, and discards the others with the snapshots that had them.
 func (u *tableUpdate) replaceFiles(ctx context.Context) error {
 	table, err := lakehouse.Open(ctx, u.store, u.spec, u.opts.Keys.Parquet(), u.opts.Now)
 	if err != nil {
@@ -129,14 +133,17 @@ func (u *tableUpdate) replaceFiles(ctx context.Context) error {
 			delete(u.stored, p.Key)
 		}
 	}
-	if _, err := table.Sync(ctx, files); err != nil {
+	if err := table.Sync(ctx, files); err != nil {
 		return err
 	}
 	unused, err := table.Unused(ctx)
 	if err != nil {
 		return err
 	}
-	return u.remove(ctx, slices.AppendSeq(unused, maps.Keys(u.stored)))
+	for _, key := range slices.AppendSeq(unused, maps.Keys(u.stored)) {
+		u.discard(key, u.stored[key], u.urgency)
+	}
+	return nil
 }
 
 // source returns a tablePart.Source.
@@ -165,25 +172,15 @@ func (u *tableUpdate) whole(ctx context.Context, source string, write func(io.Wr
 }
 
 // put writes a file to a directory of the table, unless it has no rows.
-func (u *tableUpdate) put(ctx context.Context, dir string, write func(io.Writer) (rows int64, err error)) (p Part, err error) {
-	file, path, err := u.shop.create()
+func (u *tableUpdate) put(ctx context.Context, dir string, write func(io.Writer) (rows int64, err error)) (Part, error) {
+	file, err := u.shop.write(write)
 	if err != nil {
-		return p, err
+		return Part{}, err
 	}
-	defer func() {
-		_ = file.Close()
-		_ = u.shop.fs.Remove(path)
-	}()
-	h := newHash()
-	buf := bufio.NewWriterSize(file, outputBytes)
-	if p.Rows, err = write(io.MultiWriter(buf, h)); err != nil || p.Rows == 0 {
-		return p, err
+	defer file.drop()
+	if file.Rows == 0 {
+		return Part{}, nil
 	}
-	if err := buf.Flush(); err != nil {
-		return p, err
-	}
-	p.Bytes = file.Size()
-	p.SHA256 = string(hexSum(h))
-	p.Key = u.spec.Name + "/" + dir + "part-" + p.SHA256[:shaInName] + ".parquet"
-	return p, upload(ctx, u.store, p.Key, file, p.Bytes, p.SHA256, u.stored)
+	file.Key = u.spec.Name + "/" + dir + "part-" + file.SHA256[:shaInName] + ".parquet"
+	return file.Part, u.upload(ctx, file.Part, file.content, u.stored)
 }

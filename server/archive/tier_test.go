@@ -412,6 +412,7 @@ func (b *breaking) Remove(ctx context.Context, key string) error {
 }
 
 func TestARoundThatIsCutOffAtAnyCallIsGoneOnWithAndNothingIsLostOrTwice(t *testing.T) {
+	t.Parallel()
 	const enough = 1 << 30
 	for n := range 400 {
 		b := &breaking{Store: directory(t), left: enough, r: rand.New(rand.NewPCG(uint64(n), 1))}

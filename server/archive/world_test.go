@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -150,7 +151,13 @@ func (w *world) at(days int, hours float64) {
 	w.now = day0.AddDate(0, 0, days).Add(time.Duration(hours * float64(time.Hour)))
 }
 
+// days returns the sealed days.
 func (w *world) days() []archive.Day {
+	w.t.Helper()
+	return slices.DeleteFunc(w.allDays(), func(d archive.Day) bool { return d.Open })
+}
+
+func (w *world) allDays() []archive.Day {
 	w.t.Helper()
 	days, err := archive.Days(context.Background(), w.store)
 	require.NoError(w.t, err)
@@ -164,13 +171,32 @@ func (w *world) fetch(key string, size int64, sum string) []byte {
 	return b.Bytes()
 }
 
-// check wants every event that was sent until before a day, once and as it was sent, and
-// no file that the manifests do not name.
+// check wants every event that was sent, once and as it was sent, and sealed if it happened before a day, and no file
+// that has been forgotten.
 func (w *world) check(before time.Time) {
 	w.t.Helper()
+	sealed, named := w.checkEvents()
+	for id, line := range w.sent {
+		var e struct {
+			Timestamp time.Time `json:"timestamp"`
+		}
+		require.NoError(w.t, json.Unmarshal([]byte(line), &e))
+		require.Equal(w.t, e.Timestamp.Before(before), sealed[id], "%s of %s", id, e.Timestamp)
+	}
+	require.NoError(w.t, w.store.List(context.Background(), "events/", func(o objstore.Object) error {
+		isKept := named[o.Key] || w.tier.KeepsForReaders(o.Key)
+		require.True(w.t, isKept || strings.HasPrefix(o.Key, lakehouse.Events.Dir()), "%s is in no manifest", o.Key)
+		return nil
+	}))
+}
+
+// checkEvents wants every event that was sent, once and as it was sent. It returns which are sealed, and the keys of the files.
+func (w *world) checkEvents() (sealed, named map[string]bool) {
+	w.t.Helper()
+	sealed = map[string]bool{}
 	found := map[string]bool{}
-	named := map[string]bool{}
-	for _, d := range w.days() {
+	named = map[string]bool{}
+	for _, d := range w.allDays() {
 		rows := int64(0)
 		for _, f := range d.Files {
 			named[f.Key] = true
@@ -181,6 +207,7 @@ func (w *world) check(before time.Time) {
 				id := string(e.ID)
 				require.False(w.t, found[id], "%s is there twice", id)
 				found[id] = true
+				sealed[id] = !d.Open
 				_, ok := w.sent[id]
 				require.True(w.t, ok, "%s was not sent, or was erased", id)
 				require.JSONEq(w.t, withID(w.sent[id], id), string(e.JSON))
@@ -193,18 +220,9 @@ func (w *world) check(before time.Time) {
 		}
 		require.Equal(w.t, d.Rows, rows, d.Date)
 	}
-	for id, line := range w.sent {
-		var e struct {
-			Timestamp time.Time `json:"timestamp"`
-		}
-		require.NoError(w.t, json.Unmarshal([]byte(line), &e))
-		require.Equal(w.t, e.Timestamp.Before(before), found[id], "%s of %s", id, e.Timestamp)
-	}
-	require.NoError(w.t, w.store.List(context.Background(), "events/", func(o objstore.Object) error {
-		require.True(w.t, named[o.Key] || strings.HasPrefix(o.Key, lakehouse.Events.Dir()), "%s is in no manifest", o.Key)
-		return nil
-	}))
+	require.Len(w.t, found, len(w.sent), "events are missing")
 	w.checkTable()
+	return sealed, named
 }
 
 func withID(line, id string) string {

@@ -3,10 +3,11 @@ package archive
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"spoor/engine"
 	"spoor/engine/event"
-	"spoor/engine/query/parser"
 	"spoor/segment/batch"
 	"spoor/server/archive/parquet"
 )
@@ -19,6 +20,7 @@ type sum struct {
 	rows     int64
 	hash     uint64
 	who      uint64
+	lacksWho bool  // whether an earlier version began the sum
 	received int64 // the latest
 	json     []byte
 	buf      []byte
@@ -37,7 +39,32 @@ func (s *sum) add(row *event.Row) uint64 {
 	return h
 }
 
-// seal writes a day for the first time.
+// describe records the sum in a manifest.
+func (s *sum) describe(d *Day) {
+	d.Rows = s.rows
+	d.Sum = hexOf(s.hash)
+	d.Received = s.received
+	if !s.lacksWho {
+		d.Who = hexOf(s.who)
+	}
+}
+
+// sealOpen replaces the small files of an open day, unless they have events that the store has lost.
+func (t *Archive) sealOpen(ctx context.Context, view *engine.View, day int32, rows int64) error {
+	if err := t.appendTo(ctx, view, t.days[day].clone(), day, rows); err != nil {
+		return err
+	}
+	same, err := t.same(ctx, view, day)
+	if err == nil && !same {
+		_, err = t.compare(ctx, view, day)
+	}
+	if err != nil {
+		return err
+	}
+	return t.seal(ctx, view, day)
+}
+
+// seal writes a day that is over, with files by event, source and hour.
 func (t *Archive) seal(ctx context.Context, view *engine.View, day int32) error {
 	c, err := takeCensus(view, day)
 	if err != nil {
@@ -58,11 +85,17 @@ func (t *Archive) seal(ctx context.Context, view *engine.View, day int32) error 
 	if all.rows != int64(c.rows) {
 		return fmt.Errorf("%d events were written, but there are %d", all.rows, c.rows)
 	}
-	d.Rows = all.rows
-	d.Sum = hexOf(all.hash)
-	d.Who = hexOf(all.who)
-	d.Received = all.received
-	return t.commit(ctx, day, d)
+	all.describe(d)
+	if open := t.days[day]; open != nil {
+		d.Gone = slices.DeleteFunc(slices.Clone(open.Gone), func(g Gone) bool { return g.Reason == becauseMerged })
+	}
+	if err := t.commit(ctx, day, d, routine); err != nil {
+		return err
+	}
+	t.opts.Logger.Info("day written to the archive", "date", d.Date, "files", len(d.Files), "events", d.Rows)
+	t.tablesAt = time.Time{}
+	t.personsAt = time.Time{}
+	return t.syncTable(ctx)
 }
 
 // writePass reads the day once and writes the files of a pass.
@@ -98,7 +131,7 @@ func (t *Archive) writePass(ctx context.Context, view *engine.View, day int32, p
 					}
 				}
 			}
-			if o, err = t.shop.output(at, false, schema); err != nil {
+			if o, err = t.shop.output(at, baseFile, schema); err != nil {
 				return err
 			}
 			open[at] = o
@@ -124,74 +157,10 @@ func (t *Archive) publish(ctx context.Context, o *output, day int32, there map[s
 	if err != nil {
 		return err
 	}
-	if err := upload(ctx, t.store, f.Key, o.f, f.Bytes, f.SHA256, there); err != nil {
+	if err := t.upload(ctx, Part{Key: f.Key, Bytes: f.Bytes, SHA256: f.SHA256}, o.f, there); err != nil {
 		return err
 	}
 	t.status.add(f)
 	d.Files = append(d.Files, *f)
 	return nil
-}
-
-// late writes events that arrived after the day was archived to an additional file. If as many
-// events were received later than all archived ones as the files lack, these are the late ones.
-// Otherwise a clock was set back, and ok is false.
-func (t *Archive) late(ctx context.Context, view *engine.View, day int32, rows int64) (ok bool, err error) {
-	have := t.days[day].Day
-	q, err := dayQuery(day, nil, have.Received)
-	if err != nil {
-		return false, err
-	}
-	c, err := takeCensus(view, day)
-	if err != nil {
-		return false, err
-	}
-	d := have.clone()
-	all := sum{received: have.Received}
-	if all.hash, err = parseHex(have.Sum); err != nil {
-		return false, fmt.Errorf("read manifest of %s: %w", have.Date, err)
-	}
-	if have.Who != "" {
-		if all.who, err = parseHex(have.Who); err != nil {
-			return false, fmt.Errorf("read manifest of %s: %w", have.Date, err)
-		}
-	}
-	ok, err = t.writeLate(ctx, view, day, q, c.schema(nil), d, &all, rows-have.Rows,
-		func(*event.Row) bool { return true })
-	if err != nil || !ok {
-		return false, err
-	}
-	d.Rows = rows
-	d.Sum = hexOf(all.hash)
-	d.Received = all.received
-	if have.Who != "" {
-		d.Who = hexOf(all.who)
-	}
-	d.Through = view.AppliedIndex
-	return true, t.commit(ctx, day, d)
-}
-
-// writeLate writes the selected events of q to an additional file, if their number is as expected.
-func (t *Archive) writeLate(ctx context.Context, view *engine.View, day int32, q *parser.Query, schema *parquet.Schema,
-	d *Day, all *sum, expected int64, wanted func(*event.Row) bool,
-) (ok bool, err error) {
-	there, err := t.there(ctx, day)
-	if err != nil {
-		return false, err
-	}
-	o, err := t.shop.output(restPlace, true, schema)
-	if err != nil {
-		return false, err
-	}
-	err = t.events.Rows(ctx, view, q, func(row *event.Row) error {
-		if !wanted(row) {
-			return nil
-		}
-		all.add(row)
-		return o.add(row)
-	})
-	if err != nil || int64(o.w.Rows()) != expected {
-		o.drop(t.shop.fs)
-		return false, err
-	}
-	return true, t.publish(ctx, o, day, there, d)
 }

@@ -28,7 +28,9 @@ type ArchiveConfig struct {
 	OpenProject func(name string) (objstore.Store, error)
 	// Keys encrypt new files; nil: they are not encrypted.
 	Keys *archive.Keys
-	// Delay is how long after its end a day is archived. Later events go to further files.
+	// Interval is how often new events are added; 0: archive.DefaultInterval.
+	Interval time.Duration
+	// Delay is how long after its end a day is sealed. Later events go to further files.
 	Delay time.Duration
 	// Adopt continues the archive of another store, after its events were replayed into this one.
 	Adopt bool
@@ -59,7 +61,7 @@ func (c *ArchiveConfig) ofProject(name string) (ArchiveConfig, error) {
 	if err != nil {
 		return ArchiveConfig{}, fmt.Errorf("open the archive of project %s: %w", name, err)
 	}
-	return ArchiveConfig{Store: store, Endpoint: c.Endpoint, Delay: c.Delay, Keys: c.Keys, CacheBytes: c.CacheBytes / projectCacheShare}, nil
+	return ArchiveConfig{Store: store, Endpoint: c.Endpoint, Interval: c.Interval, Delay: c.Delay, Keys: c.Keys, CacheBytes: c.CacheBytes / projectCacheShare}, nil
 }
 
 // open returns nil without an archive.
@@ -75,6 +77,7 @@ func (c *ArchiveConfig) open(node Config, fsys vfs.FS, back *Backend) *archiveWr
 		Erasures:    back.Erasures,
 		Leads:       back.Leads,
 		Dir:         filepath.Join(node.DataDir, archiveWorkDir),
+		Interval:    c.Interval,
 		Delay:       c.Delay,
 		EraseWithin: node.EraseWithin,
 		Adopt:       c.Adopt,
@@ -109,7 +112,7 @@ func (w *archiveWriter) run(ctx context.Context) {
 	running.Wait()
 }
 
-// offloadOptions lets the engine move segments to object storage, encrypted like fsys. A day is moved only after it was archived.
+// offloadOptions lets the engine move segments to object storage, encrypted like fsys. A day is moved only after it was sealed in the archive.
 func (c *ArchiveConfig) offloadOptions(fsys vfs.FS) objstore.OffloadOptions {
 	if c.Store == nil {
 		return objstore.OffloadOptions{}

@@ -34,11 +34,12 @@ func (p *archivePlace) open(place string) (objstore.Store, error) {
 
 // ArchiveFlags are the archive flags of spoor serve.
 type ArchiveFlags struct {
-	Archive        string        `help:"Also keep all events as Parquet files in this directory or in s3://BUCKET/PREFIX. See docs/guides/archive.md." placeholder:"PLACE"`
-	ArchivePlace   archivePlace  `embed:"" prefix:"archive-"`
-	ArchiveKeyFile string        `help:"Encrypt the archive with the key in this file, in Base64. See spoor encryption key. Other programs need the key to read the Parquet files." type:"path" placeholder:"FILE"`
-	ArchiveDelay   time.Duration `help:"How long to wait for late events before a day is written to the archive. Later events go to additional files." default:"6h" placeholder:"TIME"`
-	ArchiveAdopt   bool          `help:"Continue the archive of another server after restoring it with spoor replay."`
+	Archive         string        `help:"Also keep all events as Parquet files in this directory or in s3://BUCKET/PREFIX. See docs/guides/archive.md." placeholder:"PLACE"`
+	ArchivePlace    archivePlace  `embed:"" prefix:"archive-"`
+	ArchiveKeyFile  string        `help:"Encrypt the archive with the key in this file, in Base64. See spoor encryption key. Other programs need the key to read the Parquet files." type:"path" placeholder:"FILE"`
+	ArchiveInterval time.Duration `help:"How often new events are added to the archive." default:"5m" placeholder:"TIME"`
+	ArchiveDelay    time.Duration `help:"How long to wait for late events before the small files of a day in the archive are replaced with files by event and hour." default:"6h" placeholder:"TIME"`
+	ArchiveAdopt    bool          `help:"Continue the archive of another server after restoring it with spoor replay."`
 }
 
 // config opens the archive. Without --archive there is none.
@@ -48,6 +49,9 @@ func (f *ArchiveFlags) config(cacheBytes int64) (node.ArchiveConfig, error) {
 	}
 	if f.ArchiveDelay < 0 {
 		return node.ArchiveConfig{}, fmt.Errorf("--archive-delay must not be negative, got %s", f.ArchiveDelay)
+	}
+	if f.ArchiveInterval < time.Second {
+		return node.ArchiveConfig{}, fmt.Errorf("--archive-interval must be at least 1s, got %s", f.ArchiveInterval)
 	}
 	store, err := f.ArchivePlace.open(f.Archive)
 	if err != nil {
@@ -60,7 +64,10 @@ func (f *ArchiveFlags) config(cacheBytes int64) (node.ArchiveConfig, error) {
 	openProject := func(name string) (objstore.Store, error) {
 		return f.ArchivePlace.open(strings.TrimRight(f.Archive, "/") + "/projects/" + name)
 	}
-	return node.ArchiveConfig{Store: store, Endpoint: f.ArchivePlace.Endpoint, OpenProject: openProject, Keys: keys, Delay: f.ArchiveDelay, Adopt: f.ArchiveAdopt, CacheBytes: cacheBytes}, nil
+	return node.ArchiveConfig{
+		Store: store, Endpoint: f.ArchivePlace.Endpoint, OpenProject: openProject, Keys: keys,
+		Interval: f.ArchiveInterval, Delay: f.ArchiveDelay, Adopt: f.ArchiveAdopt, CacheBytes: cacheBytes,
+	}, nil
 }
 
 // readArchiveKeys returns nil without a file.

@@ -110,7 +110,7 @@ type tablesReport struct {
 	Made, Kept int
 }
 
-// writeTables updates the tables of all archived days from one date up to another, exclusive; ""
+// writeTables updates the tables of all sealed days from one date up to another, exclusive; ""
 // means no limit. ask runs a query.
 func writeTables(ctx context.Context, store objstore.Store, all []warehouseTable, from, to string,
 	ask func(ctx context.Context, query string) (json.RawMessage, error),
@@ -120,6 +120,7 @@ func writeTables(ctx context.Context, store objstore.Store, all []warehouseTable
 	if err != nil {
 		return r, err
 	}
+	days = slices.DeleteFunc(days, func(d archive.Day) bool { return d.Open })
 	last := len(days)
 	for i := range all {
 		for j := range days {

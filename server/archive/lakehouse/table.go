@@ -202,10 +202,11 @@ func idOf(location string) string {
 }
 
 // Sync makes the table contain exactly these files, by date (2026-05-01). If it changes anything,
-// that is one snapshot. If files were removed, expired is true: earlier snapshots are dropped, and
+// that is one snapshot. If files were removed, earlier snapshots are dropped, and
 // so are columns that no file has any more. The error is objstore.ErrChanged if another writer was
 // faster; then open the table again.
-func (t *Table) Sync(ctx context.Context, files map[string][]File) (expired bool, err error) {
+func (t *Table) Sync(ctx context.Context, files map[string][]File) error {
+	expired := false
 	wanted := map[string]string{} // date by id of the manifest
 	for date, of := range files {
 		if len(of) > 0 {
@@ -216,7 +217,7 @@ func (t *Table) Sync(ctx context.Context, files map[string][]File) (expired bool
 	if !same || t.meta == nil && len(files) > 0 {
 		before := t.expired
 		if err := t.commit(ctx, &change{wanted: wanted, files: files}); err != nil {
-			return false, fmt.Errorf("update Iceberg table: %w", err)
+			return fmt.Errorf("update Iceberg table: %w", err)
 		}
 		expired = t.expired != before
 	}
@@ -226,12 +227,11 @@ func (t *Table) Sync(ctx context.Context, files map[string][]File) (expired bool
 			err = t.commit(ctx, &change{wanted: wanted, files: files, drop: unused})
 		}
 		if err != nil {
-			return false, fmt.Errorf("drop columns of the Iceberg table: %w", err)
+			return fmt.Errorf("drop columns of the Iceberg table: %w", err)
 		}
-		expired = expired || len(unused) > 0
 		t.unsure = false
 	}
-	return expired, t.publish(ctx)
+	return t.publish(ctx)
 }
 
 // unusedColumns returns the columns that no file has, except for the fixed ones.
