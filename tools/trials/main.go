@@ -184,7 +184,7 @@ func (t *trials) single(ctx context.Context) (name string, trial func(*world) er
 	story := func(s step, rest time.Duration) (string, func(*world) error) {
 		return s.name, func(w *world) error {
 			w.rest = rest
-			w.offloads = t.outage > 0
+			w.offloads = t.outage > 0 || t.soak > 0 && s3Server() != ""
 			result, err := w.play(ctx, r, []step{s}, t.nodes)
 			if err == nil {
 				fmt.Printf("%s %d: %s\n", s.name, t.seed, result)

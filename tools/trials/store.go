@@ -45,7 +45,8 @@ func newObjectStore(w *world) (*objectStore, error) {
 		return nil, errors.New("there is no S3 server; run make s3")
 	}
 	s := &objectStore{w: w}
-	w.more = append(w.more, "--archive", "s3://events", "--archive-endpoint", "http://"+address(here)+":9000", "--archive-region", "us-east-1")
+	w.more = append(w.more, "--archive", "s3://events", "--archive-endpoint", "http://"+address(here)+":9000", "--archive-region", "us-east-1",
+		"--archive-interval", max(60*w.rest, 5*time.Second).String())
 	return s, errors.Join(os.MkdirAll(s.bucket(), 0o755), s.start())
 }
 
@@ -146,6 +147,49 @@ func (s *objectStore) check(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+// checkArchive replays the archive into an empty server, which must then have what the clients wrote down.
+func (s *objectStore) checkArchive(ctx context.Context) error {
+	quiet := time.Now()
+	if err := retry(ctx, 10*time.Minute, func() error { return s.archiveIsNewerThan(ctx, quiet) }); err != nil {
+		return err
+	}
+	other, err := newMachine(&world{dir: s.w.dir, binary: s.w.binary, plainDisks: true}, here)
+	if err != nil {
+		return err
+	}
+	remove(other.data())
+	err = errors.Join(other.start(), other.ready(ctx))
+	if err == nil {
+		err = s.w.spoor(ctx, "replay", s.bucket(), "--server", other.url(), "--key", adminKey)
+	}
+	if err == nil {
+		err = other.checkEvents(ctx, s.w.promised())
+	}
+	return errors.Join(err, other.close())
+}
+
+// archiveIsNewerThan returns an error unless the archive has everything that was stored and deleted until a time.
+func (s *objectStore) archiveIsNewerThan(ctx context.Context, at time.Time) error {
+	for _, m := range s.w.all() {
+		var status struct {
+			Leads, Erasing bool
+			LagSeconds     float64
+			Error          string
+		}
+		if err := m.get(ctx, http.MethodGet, "/api/raw", "", &status); err != nil {
+			return err
+		}
+		if !status.Leads {
+			continue
+		}
+		if status.Erasing || status.Error != "" || status.LagSeconds+1 >= time.Since(at).Seconds() {
+			return fmt.Errorf("the archive is behind: %+v", status)
+		}
+		return nil
+	}
+	return errors.New("nobody writes the archive")
 }
 
 // storeAway lets the object store hang for half of the time, and refuse connections for the other half. Writes must go on,

@@ -336,6 +336,9 @@ func (w *world) finish(ctx context.Context) error {
 		if err := w.objects.check(ctx); err != nil {
 			return err
 		}
+		if err := w.objects.checkArchive(ctx); err != nil {
+			return fmt.Errorf("archive: %w", err)
+		}
 	}
 	return w.verify(ctx)
 }
