@@ -37,6 +37,12 @@ const (
 	maxUnappliedBytes = 3 * maxBatchEntries * MaxEntryBytes
 )
 
+// The transport must allow for the largest batch. Otherwise this does not compile.
+const (
+	_ = uint(transport.MaxRaftValueBytes - MaxEntryBytes)
+	_ = uint(transport.MaxRaftMessageBytes - maxBatchEntries*MaxEntryBytes)
+)
+
 // StateMachine is what the log replicates: the engine.
 type StateMachine interface {
 	// Apply applies entries one at a time, in log order. It must not fail, because every node

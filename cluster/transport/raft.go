@@ -21,7 +21,8 @@ const (
 
 // RaftTransport returns the transport for the Raft library. Closing it does not close the port.
 func (p *Transport) RaftTransport(log hclog.Logger) raft.Transport {
-	return &addressed{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	t := &addressed{checked: make(chan raft.RPC)}
+	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  stream{p.raft, p},
 		Logger:  log,
 		MaxPool: pooledConnections,
@@ -29,13 +30,26 @@ func (p *Transport) RaftTransport(log hclog.Logger) raft.Transport {
 		// forever.
 		MaxRPCsInFlight: 1,
 		Timeout:         rpcTimeout,
-	})}
+	})
+	p.wg.Go(func() { t.checkRequests(p.raft.done, log) })
+	return t
 }
 
 // stream is the Raft library's part of the port.
 type stream struct {
 	*queue
 	p *Transport
+}
+
+// Accept implements raft.StreamLayer.
+func (s stream) Accept() (net.Conn, error) {
+	conn, err := s.queue.Accept()
+	if err != nil {
+		return nil, err
+	}
+	checked := newRaftConn(conn)
+	checked.requests = true
+	return checked, nil
 }
 
 // Dial implements raft.StreamLayer. addressed created the address.
@@ -46,12 +60,44 @@ func (s stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Con
 	}
 	ctx, cancel := context.WithTimeout(s.p.ctx, timeout)
 	defer cancel()
-	return s.p.dial(ctx, target{node, at}, purposeRaft)
+	conn, err := s.p.dial(ctx, target{node, at}, purposeRaft)
+	if err != nil {
+		return nil, err
+	}
+	return newRaftConn(conn), nil
 }
 
 // addressed adds the expected node to addresses, as node@address: the library knows it for each
 // request, but dials only the address.
-type addressed struct{ *raft.NetworkTransport }
+type addressed struct {
+	*raft.NetworkTransport
+	checked chan raft.RPC // requests of other nodes that have passed checkRequest
+}
+
+// Consumer implements raft.Transport.
+func (t *addressed) Consumer() <-chan raft.RPC { return t.checked }
+
+// checkRequests refuses malformed requests and passes on the others, until the transport is closed.
+func (t *addressed) checkRequests(closed <-chan struct{}, log hclog.Logger) {
+	for {
+		var rpc raft.RPC
+		select {
+		case rpc = <-t.NetworkTransport.Consumer():
+		case <-closed:
+			return
+		}
+		if err := checkRequest(rpc.Command); err != nil {
+			log.Error("refused a request of another node", "error", err)
+			rpc.Respond(nil, err)
+			continue
+		}
+		select {
+		case t.checked <- rpc:
+		case <-closed:
+			return
+		}
+	}
+}
 
 func at(id raft.ServerID, target raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(string(id) + "@" + string(target))
