@@ -96,9 +96,10 @@ func (h Hash) MarshalText() ([]byte, error) { return []byte(h.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (h *Hash) UnmarshalText(b []byte) error {
-	var raw [16]byte
-	if n, err := hex.Decode(raw[:], b); len(b) != hex.EncodedLen(len(raw)) || err != nil || n != len(raw) {
-		return fmt.Errorf("%q is not a hash of %d hexadecimal digits", b, hex.EncodedLen(len(raw)))
+	const hashBytes = 16
+	raw, err := hex.AppendDecode(nil, b)
+	if err != nil || len(raw) != hashBytes {
+		return fmt.Errorf("%.100q is not a hash of %d hexadecimal digits", b, hex.EncodedLen(hashBytes))
 	}
 	h.Hi, h.Lo = binary.BigEndian.Uint64(raw[:8]), binary.BigEndian.Uint64(raw[8:])
 	return nil

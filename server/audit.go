@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -365,7 +366,11 @@ func (s *Server) receiveRecords(ctx *fasthttp.RequestCtx) error {
 	defer b.release()
 	wait, cancel := s.commitContext()
 	defer cancel()
-	if err := s.audit.Receive(wait, b.data); err != nil {
+	err = s.audit.Receive(wait, b.data)
+	if errors.Is(err, audit.ErrMalformed) {
+		return fail(fasthttp.StatusBadRequest, "bad_request", "%v", err)
+	}
+	if err != nil {
 		return err
 	}
 	return respondJSON(ctx, struct{}{})

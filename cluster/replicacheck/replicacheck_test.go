@@ -2,6 +2,8 @@ package replicacheck
 
 import (
 	"context"
+	"encoding/json"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,4 +49,9 @@ func TestTheLeaderWaitsForFollowersAsLongAsTheirDataNeeds(t *testing.T) {
 			require.Equal(t, equal, judge(7, results, errs).Equal, takes)
 		})
 	}
+}
+
+func TestAChecksumThatIsTooLongIsAnError(t *testing.T) {
+	response := `{"state":{"persons":"` + strings.Repeat("ab", 17) + `"}}`
+	require.ErrorContains(t, json.Unmarshal([]byte(response), &Result{}), "is not a hash")
 }

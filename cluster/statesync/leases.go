@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -137,6 +138,8 @@ func (l *Leases) Manifest(ctx context.Context, id string, wait time.Duration) ([
 	return x.s.Manifest, nil
 }
 
+var errNoPiece = errors.New("the snapshot has no such piece")
+
 // ReadAt reads a piece of a file of a lease.
 func (l *Leases) ReadAt(id, name string, p []byte, off int64) error {
 	l.mu.Lock()
@@ -157,6 +160,10 @@ func (l *Leases) ReadAt(id, name string, p []byte, off int64) error {
 	}
 	if x.err != nil {
 		return x.err
+	}
+	has := func(f engine.SnapshotFile) bool { return f.Name == name && off >= 0 && off <= f.Bytes-int64(len(p)) }
+	if !slices.ContainsFunc(x.s.Files, has) {
+		return fmt.Errorf("%w: %d bytes of %.100q at %d", errNoPiece, len(p), name, off)
 	}
 	if n, err := x.s.ReadAt(name, p, off); n < len(p) {
 		return fmt.Errorf("read %s: %d of %d bytes at %d: %w", name, n, len(p), off, err)
@@ -281,6 +288,8 @@ func (l *Leases) serveFile(call *fasthttp.RequestCtx) {
 	switch {
 	case errors.Is(err, ErrLease):
 		call.Error(err.Error(), fasthttp.StatusGone)
+	case errors.Is(err, errNoPiece):
+		call.Error(err.Error(), fasthttp.StatusBadRequest)
 	case err != nil:
 		call.Error(err.Error(), fasthttp.StatusInternalServerError)
 	default:

@@ -353,6 +353,12 @@ func TestAStateGoesOverThePortBetweenNodes(t *testing.T) {
 	gone := Remote(ports[1], "n0", ports[0].Addr())
 	require.ErrorIs(t, gone.ReadAt(within(t), "x", make([]byte, 1), 0), ErrLease)
 	require.Error(t, gone.ReadAt(within(t), "x", make([]byte, MaxPieceBytes+1), 0))
+	held := Remote(ports[1], "n0", ports[0].Addr())
+	files, _, err := engine.ReadSnapshot(must(held.Manifest(within(t))))
+	require.NoError(t, err)
+	require.ErrorContains(t, held.ReadAt(within(t), "x", make([]byte, 1), 0), "400: the snapshot has no such piece")
+	require.ErrorContains(t, held.ReadAt(within(t), files[0].Name, make([]byte, 1), files[0].Bytes), "400: the snapshot has no such piece")
+	held.Close()
 	for _, port := range ports {
 		require.NoError(t, port.Close())
 	}

@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	// MaxBodyBytes is the maximum size of a request or response body. Larger data is requested in
-	// pieces.
+	// MaxBodyBytes is the maximum size of a response body. Larger data is requested in pieces.
 	MaxBodyBytes = 17 << 20
+	// MaxRequestBytes is the maximum size of a request body for Handle. MaxCalls of them can be in
+	// memory.
+	MaxRequestBytes = 64 << 10
 	// maxHeaderBytes is the maximum size of request line and headers. It allows for a forwarded
 	// client request.
 	maxHeaderBytes = 20 << 10
@@ -37,8 +39,8 @@ const (
 // errStale is returned by an idle connection that the other side has closed.
 var errStale = errors.New("the connection was closed")
 
-// Handle registers the handler of a path. The body is in ctx.PostBody(), at most MaxBodyBytes. The
-// handler must not keep ctx.
+// Handle registers the handler of a path. The body is in ctx.PostBody(), at most MaxRequestBytes.
+// The handler must not keep ctx.
 func (p *Transport) Handle(path string, h fasthttp.RequestHandler) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -118,12 +120,12 @@ func readBody(ctx *fasthttp.RequestCtx) error {
 	if stream == nil {
 		return nil
 	}
-	b, err := io.ReadAll(io.LimitReader(stream, MaxBodyBytes+1))
+	b, err := io.ReadAll(io.LimitReader(stream, MaxRequestBytes+1))
 	switch {
 	case err != nil:
 		return fmt.Errorf("read body: %w", err)
-	case len(b) > MaxBodyBytes:
-		return fmt.Errorf("the body is larger than %d bytes", MaxBodyBytes)
+	case len(b) > MaxRequestBytes:
+		return fmt.Errorf("the body is larger than %d bytes", MaxRequestBytes)
 	}
 	ctx.Request.SetBodyRaw(b)
 	return nil

@@ -97,6 +97,15 @@ func TestANodeCallsAnotherAndBothLearnWhatTheOtherUnderstands(t *testing.T) {
 	require.Len(t, b.conns, 1, "one connection served all")
 }
 
+func TestALargeRequestIsRefused(t *testing.T) {
+	a, b := open(t, options("n1")), open(t, options("n2"))
+	b.Handle("/echo", echo)
+	_, err := ask(within(t), a, "n2", b.Addr(), "/echo", strings.Repeat("x", 64<<10))
+	require.NoError(t, err)
+	_, err = ask(within(t), a, "n2", b.Addr(), "/echo", strings.Repeat("x", 64<<10+1))
+	require.Error(t, err)
+}
+
 func TestAHandlerLearnsWhichNodeCalls(t *testing.T) {
 	a, b := open(t, options("n1")), open(t, options("n2"))
 	b.Handle("/who", func(ctx *fasthttp.RequestCtx) { ctx.SetBodyString(Caller(ctx)) })
@@ -203,7 +212,7 @@ func TestManyCallsAtOnceAreAllAnswered(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 64 {
 		wg.Go(func() {
-			body := strings.Repeat("x", 100<<10)
+			body := strings.Repeat("x", MaxRequestBytes)
 			answer, err := ask(within(t), a, "n2", b.Addr(), "/echo", body)
 			if err != nil || answer != body {
 				t.Errorf("%d bytes, %v", len(answer), err)

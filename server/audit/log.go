@@ -6,6 +6,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -158,11 +159,17 @@ func (l *Log) commit(ctx context.Context, records []Record) error {
 	return l.opts.Send(ctx, audit.AppendEntry(nil, 0, encoded))
 }
 
+// ErrMalformed is wrapped if another node sends something that is not records.
+var ErrMalformed = audit.ErrEntry
+
 // Receive stores what another node has sent. A node that needs the secret for user ids sends no records.
 func (l *Log) Receive(ctx context.Context, sent []byte) error {
 	_, records, rest, err := audit.ReadEntry(sent)
 	if err != nil || len(rest) > 0 {
 		return fmt.Errorf("%w: from another node", cmp.Or(err, audit.ErrEntry))
+	}
+	if slices.ContainsFunc(records, func(r audit.Record) bool { return !json.Valid(r.JSON) }) {
+		return fmt.Errorf("%w: a record from another node is not JSON", ErrMalformed)
 	}
 	if len(records) == 0 {
 		_, err := l.secret()

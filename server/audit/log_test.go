@@ -181,6 +181,16 @@ func TestAFollowerNamesUsersThoughTheLeaderNeverDid(t *testing.T) {
 	require.Regexp(t, `"user":"u_[0-9a-f]{24}"`, strings.Join(s.lines(t), ""))
 }
 
+func TestMalformedRecordsOfAnotherNodeAreRefused(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	s := newStore()
+	leader := audit.New(s, options(&now))
+	sent := enginelog.AppendEntry(nil, 0, []enginelog.Record{{JSON: []byte(`{"action":,}`)}})
+	require.ErrorIs(t, leader.Receive(t.Context(), sent), audit.ErrMalformed)
+	require.ErrorIs(t, leader.Receive(t.Context(), sent[:5]), audit.ErrMalformed)
+	require.Empty(t, s.lines(t))
+}
+
 // TestSyslogGetsEveryRecordThoughTheCollectorBreaks closes the first connection.
 func TestSyslogGetsEveryRecordThoughTheCollectorBreaks(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
