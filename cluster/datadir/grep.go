@@ -292,11 +292,19 @@ func (g *grepper) rel(name string) string {
 }
 
 func (g *grepper) place(name, where, text string) {
-	if g.perFile[text]++; g.perFile[text] > maxPerFile || len(g.found.Places) == MaxPlaces {
-		g.found.More++
-		return
+	if g.count(text) {
+		g.found.Places = append(g.found.Places, Place{g.rel(name), where, text})
 	}
-	g.found.Places = append(g.found.Places, Place{g.rel(name), where, text})
+}
+
+// count notes an occurrence of a text in the current file, and reports whether there is room to list its place.
+func (g *grepper) count(text string) (listed bool) {
+	if g.perFile[text] == maxPerFile || len(g.found.Places) == MaxPlaces {
+		g.found.More++
+		return false
+	}
+	g.perFile[text]++
+	return true
 }
 
 // look records the texts in decoded data.
@@ -375,7 +383,10 @@ func (g *grepper) raw(ctx context.Context, name string, f vfs.File) error {
 				if i < 0 || at+i >= grepBytes { // the next piece starts there
 					break
 				}
-				g.place(name, fmt.Sprintf("%s at offset %d", p.form, off+int64(at+i)), p.text)
+				if g.count(p.text) { // a short text can be at millions of places
+					where := fmt.Sprintf("%s at offset %d", p.form, off+int64(at+i))
+					g.found.Places = append(g.found.Places, Place{g.rel(name), where, p.text})
+				}
 				at += i + 1
 			}
 		}

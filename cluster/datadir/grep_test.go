@@ -123,6 +123,15 @@ func TestATextAcrossTwoReadsIsFoundOnce(t *testing.T) {
 	require.Error(t, err)
 }
 
+func TestPlacesThatAreOnlyCountedCostNoMemory(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "some.bin"), make([]byte, 1<<20), 0o600))
+	var found *datadir.Found
+	allocations := testing.AllocsPerRun(1, func() { found = grepFor(t, dir, "\x00") })
+	require.Equal(t, 1<<20, len(found.Places)+found.More)
+	require.Less(t, allocations, 10_000.0)
+}
+
 func TestACutLogHoldsNothingThatCameBefore(t *testing.T) {
 	dir, _ := killed(t)
 	n := mustStart(t, dir, "n1")
