@@ -5,11 +5,9 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -23,14 +21,22 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// maxFindings is the number of different failures after which the fuzzers stop.
-const maxFindings = 20
+const (
+	// maxFindings is the number of different failures after which the fuzzers stop.
+	maxFindings = 20
+	// hangsAfter is how long a request may take.
+	hangsAfter = 90 * time.Second
+	// maintenanceHangsAfter is the same for requests whose work grows with the data. A compaction after a deletion also rewrites
+	// every backup that the fuzzer has made.
+	maintenanceHangsAfter = 10 * time.Minute
+)
 
 // A fuzzer sends malformed input to a cluster of two, and to a server with HTTPS. Only the cluster gets requests that change data.
 type fuzzer struct {
 	*corpus
-	w    *world
-	peer *tls.Config // of a node
+	w     *world
+	peer  *tls.Config // of a node
+	guest *guest
 }
 
 // fuzz runs a fuzzer for each port. No input may cause a panic, a crash, status 500 or a hang. Afterwards the replicas must be
@@ -58,7 +64,10 @@ func fuzz(ctx context.Context, w *world, o *options) (err error) {
 	if err := errors.Join(secure.start(), retry(ctx, time.Minute, func() error { return exchange(address(here)+":80", nil, nil) })); err != nil {
 		return err
 	}
-	if err := errors.Join(f.run(ctx, o), w.settle(ctx, time.Minute)); err != nil {
+	if f.guest, err = invite(ctx, w, f.corpus, rand.New(rand.NewPCG(o.seed, here))); err != nil {
+		return err
+	}
+	if err := errors.Join(f.run(ctx, o), f.guest.leave(ctx), w.settle(ctx, time.Minute)); err != nil {
 		return err
 	}
 	for _, m := range w.all() {
@@ -70,7 +79,7 @@ func fuzz(ctx context.Context, w *world, o *options) (err error) {
 }
 
 func (f *fuzzer) run(ctx context.Context, o *options) error {
-	ctx, stop := context.WithTimeout(ctx, o.fuzz)
+	more, stop := context.WithTimeout(ctx, o.fuzz) // the last inputs go on, because they may hang
 	defer stop()
 	ports := []struct {
 		name string
@@ -83,14 +92,16 @@ func (f *fuzzer) run(ctx context.Context, o *options) error {
 		{"events and queries", f.eventsAndQueries},
 		{"HTTP, HTTPS, redirects", f.framing},
 		{"PostgreSQL", f.postgres},
-		{"cluster", f.cluster},
+		{"cluster: greeting", f.greeting},
+		{"cluster: Raft", f.guest.raft},
+		{"cluster: calls", f.guest.calls},
 	}
 	var mu sync.Mutex
 	findings := map[string]bool{}
 	_ = each(len(ports), func(i int) error {
 		r := rand.New(rand.NewPCG(o.seed, uint64(i)))
 		inputs := 0
-		for ; ctx.Err() == nil; inputs++ {
+		for ; more.Err() == nil; inputs++ {
 			if err := ports[i].try(ctx, r); err != nil && ctx.Err() == nil {
 				mu.Lock()
 				if kind := fmt.Sprintf("%.30s", err); !findings[kind] {
@@ -114,13 +125,22 @@ func (f *fuzzer) run(ctx context.Context, o *options) error {
 }
 
 func (f *fuzzer) call(ctx context.Context, r *rand.Rand, method, path, body string) error {
-	ctx, cancel := context.WithTimeout(ctx, 90*time.Second)
+	limit := hangsAfter
+	if strings.HasPrefix(path, "/api/admin/") {
+		limit = maintenanceHangsAfter
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	kind := "text/plain"
 	if strings.HasPrefix(body, "{") {
 		kind = "application/json"
 	}
-	b, err := f.w.pick(r).wait(ctx, method, path, body, "Content-Type", kind, "X-Spoor-Session", "1")
+	m := f.w.pick(r)
+	b, err := m.wait(ctx, method, path, body, "Content-Type", kind, "X-Spoor-Session", "1")
+	if errors.Is(err, context.DeadlineExceeded) {
+		m.signal(syscall.SIGABRT)
+		err = fmt.Errorf("%w; the log of %s shows what its goroutines did", err, m.name())
+	}
 	if err == nil && path == "/api/query" && !json.Valid(b) {
 		err = fmt.Errorf("invalid JSON: %.300s", b)
 	}
@@ -154,11 +174,16 @@ func exchange(address string, secure *tls.Config, b []byte) error {
 	if secure != nil {
 		c = tls.Client(c, secure)
 	}
+	sendAndDrain(c, b)
+	return nil
+}
+
+// sendAndDrain sends the last bytes of a connection, and reads for a moment.
+func sendAndDrain(c net.Conn, b []byte) {
 	_ = c.SetDeadline(time.Now().Add(time.Second))
 	_, _ = c.Write(b)
 	_ = c.(interface{ CloseWrite() error }).CloseWrite()
 	_, _ = io.Copy(io.Discard, c)
-	return nil
 }
 
 // tlsRecord begins a handshake.
@@ -212,11 +237,9 @@ func (f *fuzzer) postgres(_ context.Context, r *rand.Rand) error {
 	return exchange(address(f.w.pick(r).number)+":5432", nil, b)
 }
 
-// cluster connects as a stranger, or with the certificate of a node but not the ID of the cluster. Members trust each other.
-func (f *fuzzer) cluster(_ context.Context, r *rand.Rand) error {
-	hello := mutateText(r, `{"protocol":1,"cluster":"00","from":"n2","to":"n1","purpose":"raft","group":"a","formats":{"commands":{"min":1,"max":9}}}`)
-	b := append(binary.LittleEndian.AppendUint32([]byte("SPOORPER"), uint32(len(hello))), hello...)
-	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
+// greeting connects as a stranger, or with the certificate of a node but not the ID of the cluster.
+func (f *fuzzer) greeting(_ context.Context, r *rand.Rand) error {
+	b := frameHello(mutateText(r, `{"protocol":1,"cluster":"00","from":"n2","to":"n1","purpose":"raft","group":"a","formats":{"commands":{"min":1,"max":9}}}`))
 	if r.IntN(2) == 0 {
 		b = mutateBytes(r, oneOf(r, b, []byte(tlsRecord)))
 	}
