@@ -228,3 +228,22 @@ func TestReplicasAreEqualWhetherOrNotAnonymisedFieldsHaveLeftTheirFiles(t *testi
 	require.NoError(t, err)
 	require.Equal(t, before, after)
 }
+
+func TestAReplicaCheckIgnoresFieldsThatAreAnonymisedAfterItsEntry(t *testing.T) {
+	var point *engine.HashPoint
+	db := openStore(t, t.TempDir(), engine.Options{ManualCompaction: true, OnHash: func(p *engine.HashPoint) { point = p }})
+	newLoader(t, db).apply([]byte(`{"eventId":"1","userId":"ann","eventName":"a","properties":{"city":"Bonn"}}` + "\n"))
+	require.NoError(t, db.Apply(db.AppliedIndex()+1, engine.HashEntry()).Err)
+	defer point.Release()
+	before, err := point.Sum(t.Context(), func() {})
+	require.NoError(t, err)
+	entry, err := engine.EraseEntry(&erasure.Request{ID: "r", Kind: erasure.Anonymise, User: "ann", Fields: []string{"properties.city"}})
+	require.NoError(t, err)
+	require.True(t, db.Apply(db.AppliedIndex()+1, entry).Erasure.Known)
+	view, err := db.View() // hides the field in the memtable, which the check reads, too
+	require.NoError(t, err)
+	view.Release()
+	after, err := point.Sum(t.Context(), func() {})
+	require.NoError(t, err)
+	require.Equal(t, before, after)
+}

@@ -303,6 +303,7 @@ func (db *DB) hide(r *segment.Reader, f erasure.File, since uint64) {
 }
 
 func hideErased(set *erasure.Set, r *segment.Reader, f erasure.File, since uint64) {
+	set.Blank(r, f)
 	sections := r.Sections()
 	for i := range sections {
 		set.Hide(&sections[i], f, since)

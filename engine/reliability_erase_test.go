@@ -172,6 +172,9 @@ func (m *naive) erase(r *erasure.Request) naiveRecord {
 		}
 		e.user = ""
 		e.anon = ""
+		if r.Fields != nil {
+			e.s, e.flag = "", 0
+		}
 		e.nobody = fmt.Sprintf("%s%d", nobodyPrefix, m.erased.count)
 		m.events[id] = e
 	}
@@ -263,6 +266,9 @@ func (s *scripter) eraseSomething() {
 		r.Kind, r.User = erasure.History, someone()
 	case 3:
 		r.Kind, r.User = erasure.Anonymise, someone()
+		if len(s.entries)%3 > 0 {
+			r.Fields = []string{"properties.deep", "properties.flag"}
+		}
 	case 4, 5:
 		r.Kind, r.User = erasure.Allow, someone()
 	case 6:

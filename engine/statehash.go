@@ -291,11 +291,14 @@ func (h *RowHasher) rows(r *segment.Reader, s *segment.Section, from, to int) er
 			}
 		}
 	}
-	columns, err := s.AllColumns()
+	columns, err := s.AllStoredColumns() // AllColumns could have blanks of deletions after the view
 	if err != nil {
 		return err
 	}
 	for _, c := range columns {
+		if s.IsHidden(c.Path()) {
+			continue
+		}
 		if h.wiped != nil {
 			h.without = h.wiped(s, c.Path())
 		}

@@ -18,7 +18,7 @@ func (s *Section) Erased() bool { return strings.HasPrefix(s.name, ErasedPrefix)
 // Hide hides the columns of a path and its nested fields. It is safe to call while others read the
 // section.
 func (s *Section) Hide(path string) {
-	for !s.isHidden(path) {
+	for !s.IsHidden(path) {
 		old := s.hidden.Load()
 		var hidden []string
 		if old != nil {
@@ -29,10 +29,15 @@ func (s *Section) Hide(path string) {
 	}
 }
 
-// isHidden reports whether Hide covers a path.
-func (s *Section) isHidden(path string) bool {
+// IsHidden reports whether Hide covers a path.
+func (s *Section) IsHidden(path string) bool {
 	h := s.hidden.Load()
-	return h != nil && slices.ContainsFunc(*h, func(hidden string) bool {
-		return path == hidden || len(path) > len(hidden) && path[len(hidden)] == '.' && path[:len(hidden)] == hidden
+	return h != nil && covers(*h, path)
+}
+
+// covers reports whether a path is one of some, or a nested field of one.
+func covers(paths []string, path string) bool {
+	return slices.ContainsFunc(paths, func(outer string) bool {
+		return path == outer || len(path) > len(outer) && path[len(outer)] == '.' && path[:len(outer)] == outer
 	})
 }

@@ -30,6 +30,7 @@ type column struct {
 	pages    []uint32 // sizes of consecutive pages, starting at off
 	min, max float64  // only for formNumbers
 	values   values
+	blank    *blankRows // nil for a column as it is stored
 }
 
 // sectionDir is the directory entry of a section. Its columns and block index are in a separate

@@ -75,6 +75,9 @@ func (s *Section) ReceivedAt(row int) (int64, error) {
 
 // TextAt returns the text of a row. ok is false if it has none. The bytes must not be modified.
 func (c Column) TextAt(row int, x *Scratch) (text []byte, ok bool, err error) {
+	if c.isBlank(row) {
+		return nil, false, nil
+	}
 	if c.c.form == formPlain {
 		var code [1]uint32
 		texts, err := c.plain(code[:], row, row+1, x)
@@ -98,13 +101,21 @@ func (c Column) TextAt(row int, x *Scratch) (text []byte, ok bool, err error) {
 }
 
 // CodeAt returns the code of a row, see Codes.
-func (c Column) CodeAt(row int) (uint32, error) { return c.s.codeAt(c.c, row) }
+func (c Column) CodeAt(row int) (uint32, error) {
+	if c.isBlank(row) {
+		return 0, nil
+	}
+	return c.s.codeAt(c.c, row)
+}
 
 // presence selects the rows with a value.
 var presence = []bool{false, true}
 
 // NumberAt returns the number of a row, or NaN.
 func (c Column) NumberAt(row int, x *Scratch) (float64, error) {
+	if c.isBlank(row) {
+		return math.NaN(), nil
+	}
 	b, n, at, err := c.s.blockOf(c.c, row)
 	if err != nil {
 		return 0, err

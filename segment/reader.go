@@ -46,6 +46,7 @@ type Reader struct {
 	held      atomic.Pointer[held] // set while the whole file is in memory
 
 	bytesRead atomic.Int64
+	blanks    atomic.Pointer[blanks]
 
 	memory *memory // nil for files
 }

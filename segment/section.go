@@ -27,6 +27,8 @@ type Section struct {
 	dir     atomic.Pointer[sectionDir]
 	persons atomic.Pointer[index.Persons]
 	hidden  atomic.Pointer[[]string]
+
+	ownBlanks atomic.Pointer[sectionBlanks]
 }
 
 // Day returns the UTC day.
@@ -256,13 +258,20 @@ func (s *Section) metaColumn(kind batch.Kind) (Column, bool, error) {
 
 // Columns returns the columns of a path, one for each kind of value. The slice is shared and must not be changed.
 func (s *Section) Columns(path string) ([]Column, error) {
-	if s.isHidden(path) {
+	if s.IsHidden(path) {
 		return nil, nil
+	}
+	b, err := s.blanks()
+	if err != nil {
+		return nil, err
+	}
+	if b != nil {
+		return b.columnsOf(s, path)
 	}
 	return s.StoredColumns(path)
 }
 
-// StoredColumns is Columns including hidden columns.
+// StoredColumns is Columns including hidden columns and blank values.
 func (s *Section) StoredColumns(path string) ([]Column, error) {
 	idx, ok := s.r.pathIdx[path]
 	if !ok {
@@ -286,10 +295,28 @@ func (s *Section) StoredColumns(path string) ([]Column, error) {
 // AllColumns returns the columns of all paths.
 func (s *Section) AllColumns() ([]Column, error) {
 	all, err := s.AllStoredColumns()
-	return slices.DeleteFunc(all, func(c Column) bool { return s.isHidden(c.Path()) }), err
+	if err != nil {
+		return nil, err
+	}
+	all = slices.DeleteFunc(all, func(c Column) bool { return s.IsHidden(c.Path()) })
+	b, err := s.blanks()
+	if b == nil {
+		return all, err
+	}
+	var shown []Column
+	for _, stored := range all {
+		columns, err := b.columnsOf(s, stored.Path())
+		if err != nil {
+			return nil, err
+		}
+		if i := slices.IndexFunc(columns, func(c Column) bool { return c.Kind() == stored.Kind() }); i >= 0 {
+			shown = append(shown, columns[i])
+		}
+	}
+	return shown, nil
 }
 
-// AllStoredColumns is AllColumns including hidden columns.
+// AllStoredColumns is AllColumns including hidden columns and blank values.
 func (s *Section) AllStoredColumns() ([]Column, error) {
 	if s.r.memory != nil {
 		needs := make([]Need, len(s.r.paths))
@@ -342,6 +369,9 @@ func (c Column) Dict() (*batch.Texts, error) {
 // Codes reads the rows [from, to). For text: 0 for no value, otherwise 1 + index into the returned
 // texts. For booleans: 0 for no value, 1 false, 2 true. For nulls: 0 or 1.
 func (c Column) Codes(dst []uint32, from, to int, x *Scratch) (*batch.Texts, error) {
+	if c.c.blank != nil {
+		return c.c.blank.codes(dst, from, to, x)
+	}
 	switch c.c.form {
 	case formCodes:
 		return nil, c.s.codes(c.c, dst, from, to, x)
@@ -416,6 +446,9 @@ func (c Column) Numbers(dst []float64, from, to int, x *Scratch) error {
 	if c.c.form != formNumbers {
 		return corrupt("column of form %d has no numbers", c.c.form)
 	}
+	if c.c.blank != nil {
+		return c.c.blank.numbers(dst, from, to, x)
+	}
 	return c.s.r.eachBlock(c.c, c.s.rows, from, to, func(b []byte, first, n int) error {
 		l := encoding.NewLane(b)
 		x.Blocks++
@@ -439,6 +472,9 @@ func (c Column) Numbers(dst []float64, from, to int, x *Scratch) error {
 func (c Column) Ints(dst []int64, has []bool, from, to int, x *Scratch) error {
 	if c.c.form != formInts {
 		return corrupt("column of form %d has no integers", c.c.form)
+	}
+	if c.c.blank != nil {
+		return c.c.blank.ints(dst, has, from, to, x)
 	}
 	var spare []int64
 	return c.s.r.eachBlock(c.c, c.s.rows, from, to, func(b []byte, first, n int) error {

@@ -171,6 +171,9 @@ func (c Column) Match(pass []bool, out []uint64, from, to int, x *Scratch) error
 	if c.c.form != formCodes && c.c.form != formDict {
 		return corrupt("column of form %d has no codes", c.c.form)
 	}
+	if c.c.blank != nil {
+		return c.c.blank.match(pass, out, from, to, x)
+	}
 	return c.s.r.eachBlock(c.c, c.s.rows, from, to, func(b []byte, first, n int) error {
 		x.Blocks++
 		words, at := out, first-from
@@ -204,6 +207,9 @@ func (c Column) Count(selected []uint64, rows []uint32, from, to int, x *Scratch
 	if c.c.form != formCodes && c.c.form != formDict {
 		return corrupt("column of form %d has no codes", c.c.form)
 	}
+	if c.c.blank != nil {
+		return c.c.blank.count(selected, rows, from, to, x)
+	}
 	return c.s.r.eachBlock(c.c, c.s.rows, from, to, func(b []byte, first, n int) error {
 		words := selected[(first-from)/64:]
 		words = words[:min((n+63)/64, len(words))]
@@ -228,6 +234,9 @@ func (c Column) Count(selected []uint64, rows []uint32, from, to int, x *Scratch
 func (c Column) MatchNumbers(low, high float64, out []uint64, from, to int, x *Scratch) error {
 	if c.c.form != formNumbers {
 		return corrupt("column of form %d has no numbers", c.c.form)
+	}
+	if c.c.blank != nil {
+		return c.c.blank.matchNumbers(low, high, out, from, to, x)
 	}
 	return c.s.r.eachBlock(c.c, c.s.rows, from, to, func(b []byte, first, n int) error {
 		x.Blocks++

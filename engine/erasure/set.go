@@ -29,6 +29,10 @@ type Set struct {
 	fields []*rule // of kinds field and anonymise, with paths
 	owners []owner
 	owner  *ownerIndex
+
+	// The fields of kind anonymise, and the log index of each.
+	blanks   []segment.PersonFields
+	blanksAt []uint64
 }
 
 // owner is a request that deleted persons, as they were written.
@@ -124,6 +128,8 @@ func (s *Set) With(r *Record, gone *index.Persons) (*Set, error) {
 		next.rows = slices.Clip(s.rows)
 		next.fields = slices.Clip(s.fields)
 		next.owners = slices.Clip(s.owners)
+		next.blanks = slices.Clip(s.blanks)
+		next.blanksAt = slices.Clip(s.blanksAt)
 	}
 	next.Gone, next.owner = gone, &ownerIndex{}
 	return next, next.add(r)
@@ -183,11 +189,10 @@ func (s *Set) add(r *Record) error {
 		s.fields = append(s.fields, &rule{index: r.Index, id: r.ID, events: r.Events, paths: p.paths})
 	case Anonymise:
 		if len(p.paths) > 0 {
-			sorted := slices.Sorted(slices.Values(r.Ordinals))
-			s.fields = append(s.fields, &rule{
-				index: r.Index, id: r.ID, paths: p.paths,
-				persons: index.NewPersons(sorted),
-			})
+			persons := index.NewPersons(slices.Sorted(slices.Values(r.Ordinals)))
+			s.fields = append(s.fields, &rule{index: r.Index, id: r.ID, paths: p.paths, persons: persons})
+			s.blanks = append(s.blanks, segment.PersonFields{Paths: p.paths, Persons: persons})
+			s.blanksAt = append(s.blanksAt, r.Index)
 		}
 	}
 	return nil
@@ -402,8 +407,16 @@ func (r *rule) takesAll(sec *segment.Section) bool {
 	return r.cond == nil && r.from <= sec.MinTime() && sec.MaxTime() < r.to
 }
 
-// Hide hides fields that are deleted in the whole section. Fields of single persons are removed
-// when the file is rewritten, see Drop. Deletions before the log index since are already hidden.
+// Blank hides the fields of anonymized persons that a file still has.
+func (s *Set) Blank(r *segment.Reader, f File) {
+	first, _ := slices.BinarySearch(s.blanksAt, max(f.Last, f.Done+1)) // as in rule.meets
+	if n := len(s.blanks); first < n {
+		r.Blank(s.blanksAt[n-1], s.blanks[first:])
+	}
+}
+
+// Hide hides fields that are deleted in the whole section. Deletions before the log index since are
+// already hidden.
 func (s *Set) Hide(sec *segment.Section, f File, since uint64) {
 	if s == nil {
 		return

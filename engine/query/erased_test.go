@@ -151,3 +151,42 @@ func TestAnonymizedEventsStillCount(t *testing.T) {
 		require.NoError(t, db.Compact(ctx))
 	}
 }
+
+// Rewritten files are the model here: they don't have the values any more.
+func TestAnonymizedFieldsAreGoneBeforeFilesAreRewritten(t *testing.T) {
+	ctx := t.Context()
+	for seed := range uint64(12) {
+		w := &world{r: rand.New(rand.NewPCG(seed, 3)), db: openCut(t, cut(seed)), oracle: &oracle.Store{}}
+		now := func() time.Time { return worldNow }
+		e := query.New(w.db, query.Limits{}, now)
+		texts := []string{
+			"events of any from 2026-03-26 to 2026-04-06 limit 1000", "top context.device of any from 2026-03-26 to 2026-04-06",
+		}
+		for range 30 {
+			texts = append(texts, w.query())
+		}
+		answers := func(e *query.Engine) (all []map[string]any) {
+			for _, text := range texts {
+				got, err := e.Query(ctx, text)
+				require.NoError(t, err, text)
+				all = append(all, plain(t, got))
+			}
+			return all
+		}
+		for round := range 3 {
+			w.add(t, 40+w.r.IntN(120))
+			if w.r.IntN(2) == 0 {
+				_, err := w.db.Checkpoint(ctx)
+				require.NoError(t, err)
+			}
+			answers(e) // fills the caches
+			fields := []string{"context.device", "properties." + w.pick("p", "price", "item")}
+			erase(t, w.db, &erasure.Request{Kind: erasure.Anonymise, User: fmt.Sprint("u", round), Fields: fields})
+		}
+		atOnce := answers(e)
+		require.NoError(t, w.db.Compact(ctx))
+		for i, want := range answers(query.New(w.db, query.Limits{}, now)) {
+			require.Empty(t, difference("", want, atOnce[i]), "world %d (after and before the rewrite):\n%s", seed, texts[i])
+		}
+	}
+}
