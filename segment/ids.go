@@ -347,6 +347,67 @@ func (r *Reader) IDs(from, to int) (IDs, error) {
 	return out, nil
 }
 
+// EachID calls f with the ids of some rows, which must be ascending. i is the index in rows, and id is valid until f returns.
+// It decodes no page twice, so it is the fastest way for many scattered rows.
+func (r *Reader) EachID(rows []int, f func(i int, id []byte)) error {
+	if err := r.loadIDs(); err != nil {
+		return err
+	}
+	i, first := 0, 0
+	for b := range r.ids {
+		dir := &r.ids[b]
+		n, _ := slices.BinarySearch(rows[i:], first+dir.rows)
+		if n > 0 {
+			err := r.eachIDIn(dir, first, rows[i:i+n], func(j int, id []byte) { f(i+j, id) })
+			if err != nil {
+				return err
+			}
+		}
+		i += n
+		first += dir.rows
+	}
+	if i < len(rows) {
+		return corrupt("ids: row %d is beyond the end", rows[i])
+	}
+	return nil
+}
+
+// eachIDIn is EachID for the block that begins with the row first.
+func (r *Reader) eachIDIn(dir *idDir, first int, rows []int, f func(i int, id []byte)) error {
+	places, err := r.placesOf(dir)
+	if err != nil {
+		return err
+	}
+	// Decoding a page of UUIDs takes about as long as reading two of them alone.
+	isSparse := len(rows) < 2*len(dir.pages)
+	pages := make([]*idsOfPage, len(dir.pages))
+	var buf []byte
+	for i, row := range rows {
+		p, at, err := dir.placeOf(places, row-first)
+		if err != nil {
+			return err
+		}
+		isUUID := p < dir.uuidPages()
+		if pages[p] == nil && (!isUUID || !isSparse) {
+			if pages[p], err = r.idsAt(dir, p); err != nil {
+				return err
+			}
+		}
+		switch page := pages[p]; {
+		case page == nil:
+			if buf, err = r.appendID(buf[:0], dir, row-first); err != nil {
+				return err
+			}
+		case isUUID:
+			buf = batch.AppendUUID(buf[:0], batch.ID{Hi: page.hi[at], Lo: page.lo[at]})
+		default:
+			buf = append(buf[:0], page.texts.At(at)...)
+		}
+		f(i, buf)
+	}
+	return nil
+}
+
 // AppendID appends the text of a row's id. It decodes only what it needs.
 func (r *Reader) AppendID(dst []byte, row int) ([]byte, error) {
 	if err := r.loadIDs(); err != nil {

@@ -24,15 +24,19 @@ type EventsResult struct {
 	Next   *string           `json:"next"`
 }
 
+// maxPageBytes is the size at which a page of events ends, even before the limit of the query.
+const maxPageBytes = 16 << 20
+
 func (x *exec) events() (Result, error) {
 	a := &EventsResult{Events: []json.RawMessage{}}
-	last := ""
+	last, size := "", 0
 	err := x.eachEvent(x.q.Limit+1, func(e *event.Row) error {
-		if len(a.Events) == x.q.Limit {
+		if len(a.Events) == x.q.Limit || size >= maxPageBytes {
 			a.Next = &last
 			return errEnough
 		}
 		a.Events = append(a.Events, event.AppendJSON(nil, e))
+		size += len(a.Events[len(a.Events)-1])
 		last = cursorOf(e.Time, e.ID)
 		return nil
 	})
@@ -43,7 +47,7 @@ func (x *exec) events() (Result, error) {
 }
 
 // Export calls yield with the JSON of each event and a cursor to continue after it. It ignores the limit of the
-// query and only holds some thousand events in memory. line is valid until yield returns.
+// query and holds at most 32 MiB of events in memory. line is valid until yield returns.
 func (e *Engine) Export(ctx context.Context, q *parser.Query, yield func(line []byte, cursor string) error) error {
 	view, err := e.store.View()
 	if err != nil {
@@ -102,7 +106,7 @@ type eventRef struct {
 	person uint32 // ordinal in the segment, unless persons were merged since
 }
 
-// chunkEvents is how many events are read at once.
+// chunkEvents is how many events are read at once at first. It grows or shrinks with their size.
 const chunkEvents = 2048
 
 // eachEvent calls f with the selected events, ordered by time and eventId. It needs at most want events, or all if
@@ -129,7 +133,7 @@ func (x *exec) eachEvent(want int, f func(*event.Row) error) error {
 		slices.Reverse(days)
 	}
 	w := scan.NewWorker(x.personRange(), x.view.Identity)
-	r := &rowReader{x: x}
+	r := &rowReader{x: x, chunk: chunkEvents}
 	defer func() {
 		x.counters.took(w.TakeBlocks())
 		x.counters.took(r.scratch.KeyBlocks, r.scratch.Blocks)
@@ -192,7 +196,7 @@ func (x *exec) dayEvents(w *scan.Worker, r *rowReader, d *dayData, sel *selectio
 		}
 	}
 	if after != nil && d.day == segment.Day(after.time) {
-		if refs, err = x.dropSeen(r, parts, refs, after); err != nil {
+		if refs, err = x.dropSeen(parts, refs, after); err != nil {
 			return 0, err
 		}
 	}
@@ -204,16 +208,25 @@ func (x *exec) dayEvents(w *scan.Worker, r *rowReader, d *dayData, sel *selectio
 		return 0, err
 	}
 	for len(refs) > 0 {
-		n := min(chunkEvents, len(refs))
+		n := min(r.chunk, len(refs))
 		if want >= 0 {
 			n = min(n, max(want-given, 1))
 		}
-		if end := tieEnd(refs, n-1); end-tieStart(refs, n-1) <= chunkEvents {
+		if end := tieEnd(refs, n-1); end-tieStart(refs, n-1) <= r.chunk {
 			n = end
 		}
-		rows, err := r.read(parts, refs[:n])
+		rows, err := r.read(parts, refs[:n], maxChunkBytes)
+		if err == errTooLong && n > 1 {
+			r.chunk = max(n/chunkShrink, 1)
+			if err = x.sortTies(r, parts, refs); err == nil {
+				continue
+			}
+		}
 		if err != nil {
 			return given, err
+		}
+		if n >= r.chunk {
+			r.chunk = max(min(2*r.chunk, maxChunkBytes/4*3/(r.bytes/n)), r.chunk) // leaves room for events that are a bit larger
 		}
 		slices.SortFunc(rows, func(a, b *event.Row) int {
 			return x.inOrder(cmp.Or(cmp.Compare(a.Time, b.Time), bytes.Compare(a.ID, b.ID)))
@@ -241,7 +254,7 @@ func (x *exec) inOrder(c int) int {
 }
 
 // dropSeen removes the events up to and including the cursor. Any number of events may share its time.
-func (x *exec) dropSeen(r *rowReader, parts []scan.Part, refs []eventRef, after *cursor) ([]eventRef, error) {
+func (x *exec) dropSeen(parts []scan.Part, refs []eventRef, after *cursor) ([]eventRef, error) {
 	var tied, later []eventRef
 	for _, ref := range refs {
 		switch c := x.inOrder(cmp.Compare(ref.time, after.time)); {
@@ -251,7 +264,7 @@ func (x *exec) dropSeen(r *rowReader, parts []scan.Part, refs []eventRef, after 
 			later = append(later, ref)
 		}
 	}
-	ids, err := r.readIDs(parts, tied)
+	ids, err := readIDs(parts, tied)
 	if err != nil {
 		return nil, err
 	}
@@ -267,8 +280,8 @@ func (x *exec) dropSeen(r *rowReader, parts []scan.Part, refs []eventRef, after 
 func (x *exec) sortTies(r *rowReader, parts []scan.Part, refs []eventRef) error {
 	for i := 0; i < len(refs); {
 		end := tieEnd(refs, i)
-		if tied := refs[i:end]; len(tied) > chunkEvents {
-			ids, err := r.readIDs(parts, tied)
+		if tied := refs[i:end]; len(tied) > r.chunk {
+			ids, err := readIDs(parts, tied)
 			if err != nil {
 				return err
 			}

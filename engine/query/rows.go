@@ -1,8 +1,11 @@
 package query
 
 import (
+	"bytes"
+	"errors"
 	"slices"
 	"strings"
+	"unsafe"
 
 	"spoor/engine/event"
 	"spoor/engine/query/scan"
@@ -18,40 +21,95 @@ type rowReader struct {
 	nums    []float64
 	ints    []int64
 	has     []bool
+	texts   []byte // shared by the events that are being read
+
+	chunk int // how many events dayEvents reads at once
+	limit int // of bytes
+	bytes int // of the events that are being read
 }
 
-// read returns the events of refs, in the order of refs.
-func (r *rowReader) read(parts []scan.Part, refs []eventRef) ([]*event.Row, error) {
+const (
+	// maxChunkBytes limits the events that are in memory together. The events of a short time are all over the files, which are sorted
+	// by person, so each chunk decodes much of a day. The fewer chunks, the better.
+	maxChunkBytes = 32 << 20
+	// chunkShrink is by what factor fewer events are read after errTooLong.
+	chunkShrink = 4
+	// textsBytes is how much memory for texts is allocated at once.
+	textsBytes = 16 << 10
+	// firstLeaves is for how many values of an event there is memory at first, at most.
+	firstLeaves = 16
+
+	rowBytes  = int(unsafe.Sizeof(event.Row{}))
+	leafBytes = int(unsafe.Sizeof(event.Leaf{}))
+)
+
+// errTooLong means that events are too large to be read together.
+var errTooLong = errors.New("the events are too large to be read together")
+
+// keep copies a text of an event, which would otherwise keep all others of its block in memory.
+func (r *rowReader) keep(text []byte) []byte {
+	if r.bytes += len(text); r.bytes > r.limit || text == nil {
+		return nil
+	}
+	if r.texts == nil || len(text) > cap(r.texts)-len(r.texts) {
+		r.texts = make([]byte, 0, max(len(text), textsBytes))
+	}
+	r.texts = append(r.texts, text...)
+	return slices.Clip(r.texts[len(r.texts)-len(text):])
+}
+
+// add adds a value to an event.
+func (r *rowReader) add(row *event.Row, l event.Leaf) {
+	before := cap(row.Leaves)
+	row.Leaves = append(row.Leaves, l)
+	r.bytes += (cap(row.Leaves) - before) * leafBytes
+}
+
+// read returns the events of refs, in the order of refs. It returns errTooLong if they need more memory than maxBytes.
+func (r *rowReader) read(parts []scan.Part, refs []eventRef, maxBytes int) ([]*event.Row, error) {
+	r.bytes, r.limit = len(refs)*rowBytes, maxBytes
+	all := make([]event.Row, len(refs))
 	rows := make([]*event.Row, len(refs))
 	for i := range rows {
-		rows[i] = &event.Row{Time: refs[i].time}
+		all[i].Time = refs[i].time
+		rows[i] = &all[i]
 	}
-	return rows, eachSpan(parts, refs, func(p *scan.Part, columns []segment.Column, from, to int, order []int) error {
-		return r.span(p, columns, from, to, refs, order, rows)
+	return rows, eachPart(parts, refs, func(p *scan.Part, order []int) error {
+		err := eachSpan(p, refs, order, func(columns []segment.Column, from, to int, order []int) error {
+			if r.bytes > r.limit {
+				return errTooLong
+			}
+			return r.span(p, columns, from, to, refs, order, rows)
+		})
+		if err == nil {
+			err = eachID(p.S, refs, order, func(i int, id []byte) { rows[i].ID = r.keep(id) })
+		}
+		if err == nil && r.bytes > r.limit {
+			return errTooLong
+		}
+		return err
 	})
 }
 
 // readIDs returns the eventIds of refs, in the order of refs.
-func (r *rowReader) readIDs(parts []scan.Part, refs []eventRef) ([][]byte, error) {
-	rows := make([]*event.Row, len(refs))
-	for i := range rows {
-		rows[i] = &event.Row{}
-	}
-	err := eachSpan(parts, refs, func(p *scan.Part, _ []segment.Column, from, to int, order []int) error {
-		return r.ids(p.S, from, to, refs, order, rows)
-	})
+func readIDs(parts []scan.Part, refs []eventRef) ([][]byte, error) {
 	ids := make([][]byte, len(refs))
-	for i, row := range rows {
-		ids[i] = row.ID
-	}
-	return ids, err
+	return ids, eachPart(parts, refs, func(p *scan.Part, order []int) error {
+		return eachID(p.S, refs, order, func(i int, id []byte) { ids[i] = bytes.Clone(id) })
+	})
 }
 
-// eachSpan calls f with ranges of rows that contain refs of one section close to each other. order has the indexes
-// of these refs, sorted by row.
-func eachSpan(parts []scan.Part, refs []eventRef, f func(p *scan.Part, columns []segment.Column, from, to int,
-	order []int) error,
-) error {
+// eachID calls f with the indexes in order and their eventIds, which are valid until it returns.
+func eachID(s *segment.Section, refs []eventRef, order []int, f func(i int, id []byte)) error {
+	rows := make([]int, len(order))
+	for j, i := range order {
+		rows[j] = s.FirstRow() + int(refs[i].row)
+	}
+	return s.Reader().EachID(rows, func(j int, id []byte) { f(order[j], id) })
+}
+
+// eachPart calls f with each part that has refs. order has their indexes, sorted by row.
+func eachPart(parts []scan.Part, refs []eventRef, f func(p *scan.Part, order []int) error) error {
 	order := make([]int, len(refs))
 	for i := range order {
 		order[i] = i
@@ -68,7 +126,7 @@ func eachSpan(parts []scan.Part, refs []eventRef, f func(p *scan.Part, columns [
 		for j < len(order) && refs[order[j]].part == part {
 			j++
 		}
-		if err := eachSpanOf(&parts[part], refs, order[i:j], f); err != nil {
+		if err := f(&parts[part], order[i:j]); err != nil {
 			return err
 		}
 		i = j
@@ -76,12 +134,15 @@ func eachSpan(parts []scan.Part, refs []eventRef, f func(p *scan.Part, columns [
 	return nil
 }
 
-// nearRows is the largest distance between two rows that are read as one range.
-const nearRows = 1024
+const (
+	// nearRows is the largest distance between two rows that are read as one range.
+	nearRows = 1024
+	// maxSpanRows is the length at which a range ends.
+	maxSpanRows = 4 * segment.BlockRows
+)
 
-func eachSpanOf(p *scan.Part, refs []eventRef, order []int,
-	f func(p *scan.Part, columns []segment.Column, from, to int, order []int) error,
-) error {
+// eachSpan calls f with ranges of rows that contain refs close to each other.
+func eachSpan(p *scan.Part, refs []eventRef, order []int, f func(columns []segment.Column, from, to int, order []int) error) error {
 	columns, err := p.S.AllColumns()
 	if err != nil {
 		return err
@@ -90,11 +151,11 @@ func eachSpanOf(p *scan.Part, refs []eventRef, order []int,
 		from := int(refs[order[i]].row)
 		to := from + 1
 		j := i + 1
-		for j < len(order) && int(refs[order[j]].row)-to < nearRows {
+		for j < len(order) && int(refs[order[j]].row)-to < nearRows && to-from < maxSpanRows {
 			to = int(refs[order[j]].row) + 1
 			j++
 		}
-		if err := f(p, columns, from, to, order[i:j]); err != nil {
+		if err := f(columns, from, to, order[i:j]); err != nil {
 			return err
 		}
 		i = j
@@ -141,9 +202,14 @@ func (r *rowReader) span(p *scan.Part, columns []segment.Column, from, to int, r
 	if err := s.Users(r.codes, from, to, x); err != nil {
 		return err
 	}
+	name := []byte(s.Event())
+	room := min(len(columns), firstLeaves)
+	leaves := make([]event.Leaf, room*len(order))
+	r.bytes += len(leaves) * leafBytes
 	each(func(row *event.Row, at int) {
 		person := segment.KeyPerson(keys[at])
-		row.Name = []byte(s.Event())
+		row.Leaves, leaves = leaves[:0:room], leaves[room:]
+		row.Name = name
 		row.Person = []byte(id.Name(person))
 		row.UserID = id.UserText(person, r.codes[at])
 	})
@@ -156,9 +222,6 @@ func (r *rowReader) span(p *scan.Part, columns []segment.Column, from, to int, r
 		return err
 	}
 	each(func(row *event.Row, at int) { row.ReceivedAt = r.ints[at] })
-	if err := r.ids(s, from, to, refs, order, rows); err != nil {
-		return err
-	}
 	if err := r.meta(s.Shapes, from, to, each, func(row *event.Row, t []byte) { row.Shape = t }); err != nil {
 		return err
 	}
@@ -166,7 +229,7 @@ func (r *rowReader) span(p *scan.Part, columns []segment.Column, from, to int, r
 		return err
 	}
 	for _, c := range columns {
-		if err := r.column(c, from, to, each); err != nil {
+		if err := r.column(c, from, to, each); err != nil || r.bytes > r.limit {
 			return err
 		}
 	}
@@ -175,30 +238,6 @@ func (r *rowReader) span(p *scan.Part, columns []segment.Column, from, to int, r
 	})
 	return nil
 }
-
-// ids reads the eventIds of a range: all of them, or one by one if few are needed.
-func (r *rowReader) ids(s *segment.Section, from, to int, refs []eventRef, order []int, rows []*event.Row) error {
-	if len(order) < (to-from)/2 || len(order) < manyIDs {
-		for _, i := range order {
-			var err error
-			if rows[i].ID, err = s.Reader().AppendID(nil, s.FirstRow()+int(refs[i].row)); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	ids, err := s.Reader().IDs(s.FirstRow()+from, s.FirstRow()+to)
-	if err != nil {
-		return err
-	}
-	for _, i := range order {
-		rows[i].ID = ids.AppendText(nil, int(refs[i].row)-from)
-	}
-	return nil
-}
-
-// manyIDs is from how many eventIds on whole pages are decoded. Fewer are probably on different pages.
-const manyIDs = 64
 
 func (r *rowReader) meta(column func() (segment.Column, bool, error), from, to int, each func(func(*event.Row, int)),
 	set func(*event.Row, []byte),
@@ -224,7 +263,7 @@ func (r *rowReader) column(c segment.Column, from, to int, each func(func(*event
 	n := to - from
 	add := func(row *event.Row, l event.Leaf) {
 		l.Path, l.Kind = c.Path(), c.Kind()
-		row.Leaves = append(row.Leaves, l)
+		r.add(row, l)
 	}
 	switch c.Kind() {
 	case batch.KindNumber:
@@ -264,7 +303,7 @@ func (r *rowReader) column(c segment.Column, from, to int, each func(func(*event
 		l := event.Leaf{}
 		switch {
 		case texts != nil:
-			l.Text = texts.At(int(code - 1))
+			l.Text = r.keep(texts.At(int(code - 1)))
 		case c.Kind() == batch.KindBool:
 			l.Bool = code == 2
 		}
@@ -273,7 +312,7 @@ func (r *rowReader) column(c segment.Column, from, to int, each func(func(*event
 	return nil
 }
 
-// one reads a single row. person is the ordinal in the segment.
+// one reads a single row, except for its eventId. person is the ordinal in the segment.
 func (r *rowReader) one(s *segment.Section, columns []segment.Column, at int, person uint32, row *event.Row) error {
 	id := r.x.view.Identity
 	row.Name, row.Person = []byte(s.Event()), []byte(id.Name(person))
@@ -290,9 +329,6 @@ func (r *rowReader) one(s *segment.Section, columns []segment.Column, at int, pe
 	if row.ReceivedAt, err = s.ReceivedAt(at); err != nil {
 		return err
 	}
-	if row.ID, err = s.Reader().AppendID(nil, s.FirstRow()+at); err != nil {
-		return err
-	}
 	if row.Shape, err = r.metaAt(s.Shapes, at); err != nil {
 		return err
 	}
@@ -305,7 +341,7 @@ func (r *rowReader) one(s *segment.Section, columns []segment.Column, at int, pe
 			return err
 		}
 		if ok {
-			row.Leaves = append(row.Leaves, l)
+			r.add(row, l)
 		}
 	}
 	slices.SortFunc(row.Leaves, func(a, b event.Leaf) int { return strings.Compare(a.Path, b.Path) })
@@ -339,5 +375,6 @@ func (r *rowReader) leaf(c segment.Column, at int) (l event.Leaf, ok bool, err e
 		return l, code != 0, err
 	}
 	l.Text, ok, err = c.TextAt(at, &r.scratch)
+	l.Text = r.keep(l.Text)
 	return l, ok, err
 }
