@@ -247,3 +247,24 @@ func TestAReplicaCheckIgnoresFieldsThatAreAnonymisedAfterItsEntry(t *testing.T) 
 	require.NoError(t, err)
 	require.Equal(t, before, after)
 }
+
+// Reading one event decodes a block of every column.
+func TestFilesWithManyColumnsOfLongTextsStaySmall(t *testing.T) {
+	const events, columns, textBytes, limit = 60, 10, 50_000, 8 << 20
+	db := openStore(t, t.TempDir(), engine.Options{ManualCompaction: true, MemoryBytes: 32 << 20})
+	l := newLoader(t, db)
+	for i := range events {
+		line := fmt.Appendf(nil, `{"eventId":"e%d","userId":"u%[1]d","eventName":"a","timestamp":"2026-05-01T10:00:00Z","properties":{"n":1`, i)
+		for c := range columns {
+			line = fmt.Appendf(line, `,"text%d":"%d%s"`, c, i, strings.Repeat("x", textBytes))
+		}
+		l.apply(append(line, "}}\n"...))
+	}
+	require.NoError(t, db.Compact(t.Context()))
+	v, err := db.View()
+	require.NoError(t, err)
+	defer v.Release()
+	for _, r := range v.Segments {
+		require.LessOrEqual(t, (r.Rows()-1)*columns*textBytes, limit)
+	}
+}

@@ -90,7 +90,8 @@ type fileMeta struct {
 	MaxDay int32  `json:"maxDay"`
 	First  uint64 `json:"first"` // log indexes of the oldest and newest batch
 	Last   uint64 `json:"last"`
-	// LongTexts is the uncompressed size of the long texts in the column that has the most.
+	// LongTexts is the uncompressed size of the long texts in the column that has the most, or half of those in all
+	// columns if that is more: whoever reads one event decodes them all.
 	LongTexts int64 `json:"longTexts,omitempty"`
 	// Erased is the log index of the last deletion applied to the file's bytes.
 	Erased uint64 `json:"erased,omitempty"`

@@ -174,7 +174,8 @@ type segmentBuilder struct {
 	bigInts []int64
 	has     []bool
 
-	longTexts int64 // see fileMeta
+	longTexts    int64 // see fileMeta
+	allLongTexts int64 // bytes, in all columns
 }
 
 func newSegmentBuilder(inputs []rowSource, x *person.Graph, view *person.GraphSnapshot) (*segmentBuilder, error) {
@@ -295,7 +296,8 @@ func (a *segmentBuilder) column(k columnKey, holders []rowSource) error {
 				return err
 			}
 		}
-		a.longTexts = max(a.longTexts, d.long)
+		a.allLongTexts += d.long
+		a.longTexts = max(a.longTexts, d.long, a.allLongTexts/2)
 		a.w.Text(k.path, k.kind, codes, &d.texts)
 	case k.kind == batch.KindBool || k.kind == batch.KindNull:
 		codes := a.noCodes()

@@ -24,15 +24,19 @@ type EventsResult struct {
 	Next   *string           `json:"next"`
 }
 
+// maxPageBytes is the size at which a page of events ends, even before the limit of the query.
+const maxPageBytes = 16 << 20
+
 func (x *exec) events() (Result, error) {
 	a := &EventsResult{Events: []json.RawMessage{}}
-	last := ""
+	last, size := "", 0
 	err := x.eachEvent(x.q.Limit+1, func(e *event.Row) error {
-		if len(a.Events) == x.q.Limit {
+		if len(a.Events) == x.q.Limit || size >= maxPageBytes {
 			a.Next = &last
 			return errEnough
 		}
 		a.Events = append(a.Events, event.AppendJSON(nil, e))
+		size += len(a.Events[len(a.Events)-1])
 		last = cursorOf(e.Time, e.ID)
 		return nil
 	})
@@ -102,7 +106,7 @@ type eventRef struct {
 	person uint32 // ordinal in the segment, unless persons were merged since
 }
 
-// chunkEvents is how many events are read at once.
+// chunkEvents is how many events are read at once, unless they are large.
 const chunkEvents = 2048
 
 // eachEvent calls f with the selected events, ordered by time and eventId. It needs at most want events, or all if
@@ -129,7 +133,7 @@ func (x *exec) eachEvent(want int, f func(*event.Row) error) error {
 		slices.Reverse(days)
 	}
 	w := scan.NewWorker(x.personRange(), x.view.Identity)
-	r := &rowReader{x: x}
+	r := &rowReader{x: x, chunk: chunkEvents}
 	defer func() {
 		x.counters.took(w.TakeBlocks())
 		x.counters.took(r.scratch.KeyBlocks, r.scratch.Blocks)
@@ -204,16 +208,25 @@ func (x *exec) dayEvents(w *scan.Worker, r *rowReader, d *dayData, sel *selectio
 		return 0, err
 	}
 	for len(refs) > 0 {
-		n := min(chunkEvents, len(refs))
+		n := min(r.chunk, len(refs))
 		if want >= 0 {
 			n = min(n, max(want-given, 1))
 		}
-		if end := tieEnd(refs, n-1); end-tieStart(refs, n-1) <= chunkEvents {
+		if end := tieEnd(refs, n-1); end-tieStart(refs, n-1) <= r.chunk {
 			n = end
 		}
-		rows, err := r.read(parts, refs[:n])
+		rows, err := r.read(parts, refs[:n], maxChunkBytes)
+		if err == errTooLong && n > 1 {
+			r.chunk = max(n/chunkShrink, 1)
+			if err = x.sortTies(r, parts, refs); err == nil {
+				continue
+			}
+		}
 		if err != nil {
 			return given, err
+		}
+		if n >= r.chunk && r.long < maxChunkBytes/chunkShrink {
+			r.chunk = min(2*r.chunk, chunkEvents)
 		}
 		slices.SortFunc(rows, func(a, b *event.Row) int {
 			return x.inOrder(cmp.Or(cmp.Compare(a.Time, b.Time), bytes.Compare(a.ID, b.ID)))
@@ -267,7 +280,7 @@ func (x *exec) dropSeen(r *rowReader, parts []scan.Part, refs []eventRef, after 
 func (x *exec) sortTies(r *rowReader, parts []scan.Part, refs []eventRef) error {
 	for i := 0; i < len(refs); {
 		end := tieEnd(refs, i)
-		if tied := refs[i:end]; len(tied) > chunkEvents {
+		if tied := refs[i:end]; len(tied) > r.chunk {
 			ids, err := r.readIDs(parts, tied)
 			if err != nil {
 				return err

@@ -49,7 +49,7 @@ type FeedPage struct {
 // wrong; they are not in a feed, because it would then miss all others until that time.
 const futureTolerance = time.Hour
 
-// Feed returns about limit events after a position, of an `events` query without a time range. All events with the
+// Feed returns about limit events after a position, or fewer large ones, of an `events` query without a time range. All events with the
 // same receivedAt are on one page. Events that were restored with an earlier receivedAt are not new.
 //
 // It reads only the rows of sections that have new events.
@@ -175,12 +175,21 @@ func (r *feedReader) read(ctx context.Context, e *Engine, q *parser.Query, view 
 	if err != nil {
 		return err
 	}
-	refs := make([]eventRef, len(r.rows))
-	for i := range r.rows {
-		refs[i] = r.rows[i].eventRef
+	for {
+		refs := make([]eventRef, len(r.rows))
+		for i := range r.rows {
+			refs[i] = r.rows[i].eventRef
+		}
+		maxBytes := maxChunkBytes
+		if n := len(r.rows); n == 0 || r.rows[0].received == r.rows[n-1].received { // the page cannot be shorter
+			maxBytes = math.MaxInt
+		}
+		if r.events, err = (&rowReader{x: x}).read(parts, refs, maxBytes); err != errTooLong {
+			return err
+		}
+		r.limit = max(min(r.limit, len(r.rows))/chunkShrink, 1)
+		r.trim()
 	}
-	r.events, err = (&rowReader{x: x}).read(parts, refs)
-	return err
 }
 
 // find collects the rows of the page, but does not read the events.

@@ -1,6 +1,8 @@
 package query
 
 import (
+	"bytes"
+	"errors"
 	"slices"
 	"strings"
 
@@ -18,16 +20,48 @@ type rowReader struct {
 	nums    []float64
 	ints    []int64
 	has     []bool
+
+	chunk int // how many events dayEvents reads at once; fewer than chunkEvents while they are large
+	limit int // of long
+	long  int // bytes of the long texts of the events that are being read
 }
 
-// read returns the events of refs, in the order of refs.
-func (r *rowReader) read(parts []scan.Part, refs []eventRef) ([]*event.Row, error) {
+const (
+	// longTextBytes is the size above which a text counts towards maxChunkBytes.
+	longTextBytes = 1 << 10
+	// maxChunkBytes limits the long texts of events that are in memory together.
+	maxChunkBytes = 16 << 20
+	// chunkShrink is by what factor fewer events are read after errTooLong.
+	chunkShrink = 4
+)
+
+// errTooLong means that events have too many long texts to be read together.
+var errTooLong = errors.New("the events are too large to be read together")
+
+// keep returns a text for an event. A long one is copied, because it would keep all others of its block in memory.
+func (r *rowReader) keep(text []byte) []byte {
+	if len(text) <= longTextBytes {
+		return text
+	}
+	if r.long += len(text); r.long > r.limit {
+		return nil
+	}
+	return bytes.Clone(text)
+}
+
+// read returns the events of refs, in the order of refs. It returns errTooLong if their long texts exceed maxBytes.
+func (r *rowReader) read(parts []scan.Part, refs []eventRef, maxBytes int) ([]*event.Row, error) {
+	r.long, r.limit = 0, maxBytes
 	rows := make([]*event.Row, len(refs))
 	for i := range rows {
 		rows[i] = &event.Row{Time: refs[i].time}
 	}
 	return rows, eachSpan(parts, refs, func(p *scan.Part, columns []segment.Column, from, to int, order []int) error {
-		return r.span(p, columns, from, to, refs, order, rows)
+		err := r.span(p, columns, from, to, refs, order, rows)
+		if err == nil && r.long > r.limit {
+			return errTooLong
+		}
+		return err
 	})
 }
 
@@ -166,7 +200,7 @@ func (r *rowReader) span(p *scan.Part, columns []segment.Column, from, to int, r
 		return err
 	}
 	for _, c := range columns {
-		if err := r.column(c, from, to, each); err != nil {
+		if err := r.column(c, from, to, each); err != nil || r.long > r.limit {
 			return err
 		}
 	}
@@ -264,7 +298,7 @@ func (r *rowReader) column(c segment.Column, from, to int, each func(func(*event
 		l := event.Leaf{}
 		switch {
 		case texts != nil:
-			l.Text = texts.At(int(code - 1))
+			l.Text = r.keep(texts.At(int(code - 1)))
 		case c.Kind() == batch.KindBool:
 			l.Bool = code == 2
 		}
@@ -339,5 +373,6 @@ func (r *rowReader) leaf(c segment.Column, at int) (l event.Leaf, ok bool, err e
 		return l, code != 0, err
 	}
 	l.Text, ok, err = c.TextAt(at, &r.scratch)
+	l.Text = r.keep(l.Text)
 	return l, ok, err
 }
