@@ -71,6 +71,16 @@ func TestEveryEventComesBackAlsoBeyondADictionaryAndARowGroup(t *testing.T) {
 	require.Equal(t, n, i)
 }
 
+func TestALargeEventIsInAFileOnlyOnce(t *testing.T) {
+	r := row(0)
+	r.Leaves = []event.Leaf{{Path: "properties.list", Kind: batch.KindJSON, Text: []byte(`["` + strings.Repeat("x", 1_000_000) + `"]`)}}
+	var b bytes.Buffer
+	w := parquet.NewWriter(&b, parquet.NewSchema(parquet.Paths{}), nil)
+	require.NoError(t, w.Add(r))
+	require.NoError(t, w.Close())
+	require.Less(t, b.Len(), 100_000, "compressed")
+}
+
 func TestEqualEventsGiveEqualBytesAndTheFormatIsPinned(t *testing.T) {
 	a, b := file(t, 1000), file(t, 1000)
 	require.True(t, bytes.Equal(a, b))

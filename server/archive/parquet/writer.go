@@ -41,6 +41,7 @@ func NewWriter(out io.Writer, s *Schema, keys Keys) *Writer {
 		parquet.DataPageStatistics(true),
 		parquet.CreatedBy(createdBy, "1", ""),
 		parquet.SkipPageBounds(jsonColumn),
+		parquet.SkipPageStatistics(jsonColumn), // they would be four more copies of an event in each page
 		keys.writing(),
 	)}
 }
