@@ -2,10 +2,12 @@ package collect
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
 
+	"spoor/server"
 	"spoor/server/api"
 	"spoor/server/collect/records"
 	"spoor/server/kafka"
@@ -24,6 +26,8 @@ const (
 
 	// recordBytes is the size of the largest record, with what Kafka adds.
 	recordBytes = 1_000_000
+	// recordOverheadBytes is more than Kafka adds.
+	recordOverheadBytes = 1 << 10
 )
 
 // delivery writes records to a topic, and to the buffer while Kafka is away. While the buffer has something, it takes everything, so that the
@@ -55,6 +59,9 @@ func newDelivery(to *kafka.Address, password string, dial kafka.Dial, b *buffer,
 
 // write returns when a list of records is in the topic or in the buffer.
 func (d *delivery) write(ctx context.Context, list []byte) error {
+	if err := checkSizes(list); err != nil {
+		return err
+	}
 	for {
 		d.mode.RLock()
 		producer := d.producer
@@ -70,6 +77,22 @@ func (d *delivery) write(ctx context.Context, list []byte) error {
 		}
 		d.leave(producer, err)
 	}
+}
+
+// checkSizes refuses a list with a record that Kafka would never take. In the buffer, it would hold up all later ones.
+func checkSizes(list []byte) error {
+	const limit = recordBytes - recordOverheadBytes
+	if len(list) <= limit {
+		return nil
+	}
+	largest := 0
+	if err := records.Each(list, func(key, value []byte) { largest = max(largest, len(key)+len(value)) }); err != nil {
+		return err
+	}
+	if largest > limit {
+		return fmt.Errorf("%w: a record has %d bytes, and Kafka takes %d", server.ErrTooLarge, largest, limit)
+	}
+	return nil
 }
 
 func send(ctx context.Context, to *kafka.Producer, lists ...[]byte) error {

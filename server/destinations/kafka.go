@@ -2,7 +2,9 @@ package destinations
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -70,15 +72,42 @@ func (w *worker) writePage(ctx context.Context) (*query.FeedPage, error) {
 		return page, nil
 	}
 	w.note(func() { w.pending = page.Events[0].ReceivedAt })
-	if err := w.write(ctx, page.Events, page.Next); err != nil {
+	written, err := w.writeFitting(ctx, page.Events, page.Next)
+	if err != nil {
 		return nil, err
 	}
 	w.note(func() {
-		w.state.Delivered += int64(len(page.Events))
+		w.state.Delivered += int64(written)
 		w.state.LastSent = w.all.Now().UTC()
 		w.err = nil
 	})
 	return page, nil
+}
+
+// writeFitting writes the events that are not too large for the topic, and returns their number. The others are listed as failures
+// first, because the position in the topic passes them.
+func (w *worker) writeFitting(ctx context.Context, events []*event.Row, next query.Position) (written int, err error) {
+	var tooLarge *kafka.TooLargeError
+	if err := w.write(ctx, events, next); !errors.As(err, &tooLarge) {
+		return len(events), err
+	}
+	var rest []*event.Row
+	for i, e := range events {
+		if _, fails := slices.BinarySearch(tooLarge.Records, i); fails {
+			w.newlyLost = append(w.newlyLost, w.all.failureOf(e, tooLarge))
+		} else {
+			rest = append(rest, e)
+		}
+	}
+	if err := w.saveFailures(ctx); err != nil {
+		w.newlyLost = nil // the next attempt finds them again
+		return 0, err
+	}
+	if err := w.write(ctx, rest, next); err != nil {
+		return 0, err
+	}
+	w.note(func() { w.state.Failed += int64(len(tooLarge.Records)) })
+	return len(rest), nil
 }
 
 // write writes events in one transaction. After an error, only the topic knows whether they were written.
@@ -121,12 +150,13 @@ func (d *Destinations) records(events []*event.Row, values []byte) ([]kafka.Reco
 // post sends events that have no place among those of the store: about cohorts and sessions.
 func (w *worker) post(ctx context.Context, events []*event.Row) error {
 	if w.to.Type == Kafka {
-		return w.write(ctx, events, w.state.Position)
+		_, err := w.writeFitting(ctx, events, w.state.Position)
+		return err
 	}
 	return w.all.post(ctx, &w.to, events)
 }
 
-// test sends an event that is not stored.
+// test sends events apart from the worker: one that is not stored, or one that has failed.
 func (d *Destinations) test(ctx context.Context, to *Destination, events []*event.Row) error {
 	if to.Type != Kafka {
 		return d.post(ctx, to, events)

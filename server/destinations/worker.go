@@ -323,14 +323,15 @@ func (d *Destinations) resend(c *api.Request, to *Destination) (any, error) {
 		isFound := false
 		err := d.feed.FindEvent(c.Reading, feed.EventRef{ID: f.EventID, Name: f.EventName, Time: f.Time}, func(e *event.Row) error {
 			isFound = true
-			err := d.post(c.Reading, to, []*event.Row{e})
+			err := d.test(c.Reading, to, []*event.Row{e})
 			if err == nil {
 				delivered++
 				return nil
 			}
 			left = append(left, d.failureOf(e, err))
 			var refusal *webhook.Refusal
-			if errors.As(err, &refusal) && refusal.IsFinal() {
+			var tooLarge *kafka.TooLargeError
+			if errors.As(err, &refusal) && refusal.IsFinal() || errors.As(err, &tooLarge) {
 				return nil
 			}
 			return err

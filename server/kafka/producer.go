@@ -72,20 +72,25 @@ func checkTopic(ctx context.Context, client *kgo.Client, topic string, bytes int
 	admin := kadm.NewClient(client)
 	const asTheBrokerLikes = -1
 	_, _ = admin.CreateTopic(ctx, asTheBrokerLikes, asTheBrokerLikes, nil, topic) // it may exist, or somebody else must create it
-	configs, err := admin.DescribeTopicConfigs(ctx, topic)
-	if err != nil || len(configs) != 1 || configs[0].Err != nil {
-		return nil // the user may not see its settings
-	}
-	for _, setting := range configs[0].Configs {
-		if setting.Key != "max.message.bytes" || setting.Value == nil {
-			continue
-		}
-		limit, err := strconv.Atoi(*setting.Value)
-		if err == nil && limit < bytes {
-			return fmt.Errorf("the topic %s takes messages of up to %d bytes, and events can be larger; set its max.message.bytes to %d or more", topic, limit, bytes)
-		}
+	if limit, ok := messageLimit(ctx, client, topic); ok && limit < bytes {
+		return fmt.Errorf("the topic %s takes messages of up to %d bytes, and events can be larger; set its max.message.bytes to %d or more", topic, limit, bytes)
 	}
 	return nil
+}
+
+// messageLimit returns the max.message.bytes of a topic. ok is false if the topic does not exist, or the user may not see its settings.
+func messageLimit(ctx context.Context, client *kgo.Client, topic string) (bytes int, ok bool) {
+	configs, err := kadm.NewClient(client).DescribeTopicConfigs(ctx, topic)
+	if err != nil || len(configs) != 1 || configs[0].Err != nil {
+		return 0, false
+	}
+	for _, setting := range configs[0].Configs {
+		if setting.Key == "max.message.bytes" && setting.Value != nil {
+			bytes, err = strconv.Atoi(*setting.Value)
+			return bytes, err == nil
+		}
+	}
+	return 0, false
 }
 
 // Close ends the connection. Write returns an error for records that wait.

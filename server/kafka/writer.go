@@ -33,22 +33,61 @@ type Writer struct {
 	dial     Dial
 	client   *kgo.Client
 	encoder  *encoder // nil: JSON
+	maxBytes int      // of a batch of records
+}
+
+// Sizes of records.
+const (
+	// maxRecordBytes is enough for every event.
+	maxRecordBytes = 4 << 20
+	// overheadBytes is more than Kafka adds to a record that is alone in its batch, with the position.
+	overheadBytes = 512
+)
+
+// TooLargeError says that the topic cannot take some records of a page. Nothing was written.
+type TooLargeError struct {
+	Records []int // their places in the page, ascending
+	Limit   int   // bytes
+}
+
+func (e *TooLargeError) Error() string {
+	return fmt.Sprintf("the event is larger than the %d bytes that the topic takes; raise its max.message.bytes", e.Limit)
+}
+
+// batchLimit returns how large a batch for a topic may be.
+func batchLimit(ctx context.Context, to *Address, password string, dial Dial) (int, error) {
+	client, err := kgo.NewClient(to.options(password, dial)...)
+	if err != nil {
+		return 0, fmt.Errorf("use the address of Kafka: %w", err)
+	}
+	defer client.Close()
+	if err := client.Ping(ctx); err != nil {
+		return 0, explain("reach Kafka", err)
+	}
+	limit, ok := messageLimit(ctx, client, to.Topic)
+	if !ok {
+		return maxBatchBytes, nil
+	}
+	return min(max(limit, overheadBytes), maxRecordBytes), nil
 }
 
 // NewWriter returns a writer. id is the transactional ID: of several writers with the same one, only the latest can write.
 func NewWriter(ctx context.Context, to *Address, password, id string, dial Dial) (*Writer, error) {
-	w := &Writer{to: to, password: password, dial: dial}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	limit, err := batchLimit(ctx, to, password, dial)
+	if err != nil {
+		return nil, err
+	}
+	w := &Writer{to: to, password: password, dial: dial, maxBytes: limit}
 	options := append(to.options(password, dial),
 		kgo.DefaultProduceTopic(to.Topic), kgo.TransactionalID(id), kgo.TransactionTimeout(time.Minute),
 		kgo.ProducerBatchCompression(kgo.SnappyCompression(), kgo.NoCompression()), kgo.RecordDeliveryTimeout(writeTimeout),
-		kgo.ProducerLinger(0), kgo.AllowAutoTopicCreation(), kgo.MaxBufferedRecords(maxPageRecords),
+		kgo.ProducerLinger(0), kgo.AllowAutoTopicCreation(), kgo.MaxBufferedRecords(maxPageRecords), kgo.ProducerBatchMaxBytes(int32(limit)),
 	)
-	var err error
 	if w.client, err = kgo.NewClient(options...); err != nil {
 		return nil, fmt.Errorf("use the address of Kafka: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
 	if _, _, err := w.client.ProducerID(ctx); err != nil { // ends what an earlier writer has begun
 		w.client.Close()
 		return nil, explain("reach Kafka", err)
@@ -72,9 +111,7 @@ func (w *Writer) Close() { w.client.Close() }
 func (w *Writer) Write(ctx context.Context, page []Record, position string) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if err := w.client.BeginTransaction(); err != nil {
-		return explain("begin a transaction", err)
-	}
+	tooLarge := &TooLargeError{Limit: w.maxBytes}
 	records := make([]*kgo.Record, len(page))
 	all := make([]kgo.Record, len(page))
 	headers := make([]kgo.RecordHeader, 0, 2*len(page))
@@ -85,12 +122,21 @@ func (w *Writer) Write(ctx context.Context, page []Record, position string) erro
 		if w.encoder != nil {
 			var err error
 			if value, err = w.encoder.encode(value); err != nil {
-				return errors.Join(err, w.client.EndTransaction(ctx, kgo.TryAbort))
+				return err
 			}
+		}
+		if len(page[i].Key)+len(value)+len(page[i].Name)+overheadBytes > w.maxBytes {
+			tooLarge.Records = append(tooLarge.Records, i)
 		}
 		headers = append(headers, kgo.RecordHeader{Key: "eventName", Value: page[i].Name}, kgo.RecordHeader{Key: positionHeader, Value: at})
 		all[i] = kgo.Record{Key: page[i].Key, Value: value, Headers: headers[2*i : 2*i+2], Timestamp: now}
 		records[i] = &all[i]
+	}
+	if len(tooLarge.Records) > 0 {
+		return tooLarge
+	}
+	if err := w.client.BeginTransaction(); err != nil {
+		return explain("begin a transaction", err)
 	}
 	err := w.client.ProduceSync(ctx, records...).FirstErr()
 	if err != nil {
@@ -161,7 +207,7 @@ func (w *Writer) lastPosition(ctx context.Context, partition int32, from, end in
 				return
 			}
 			for _, header := range r.Headers {
-				if header.Key == positionHeader {
+				if header.Key == positionHeader && len(header.Value) > 0 {
 					position = string(header.Value)
 				}
 			}
