@@ -17,9 +17,10 @@ import (
 
 // Limits and defaults.
 const (
-	// MaxEntryBytes is the maximum size of a proposal. The Raft library limits messages by entries,
-	// not bytes.
-	MaxEntryBytes = 1 << 20
+	// MaxEntryBytes is the maximum size of a proposal: a full batch and the largest event. The Raft
+	// library limits messages by entries, not bytes. Versions that proposed up to 1 MiB store and
+	// apply larger entries, too.
+	MaxEntryBytes = 1536 << 10
 	// maxBatchEntries is the maximum number of entries that are written, sent and applied together.
 	maxBatchEntries = 64
 
@@ -34,7 +35,7 @@ const (
 	enqueueTimeout = 2 * time.Second
 	// maxUnappliedBytes limits how far the log is read ahead of the state machine when a node
 	// starts or catches up. It must exceed two batches.
-	maxUnappliedBytes = 3 * maxBatchEntries * MaxEntryBytes
+	maxUnappliedBytes = (2*maxBatchEntries + 1) * MaxEntryBytes
 )
 
 // The transport must allow for the largest batch. Otherwise this does not compile.

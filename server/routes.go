@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/valyala/fasthttp"
 
+	"spoor/engine/event"
 	"spoor/server/api"
 	"spoor/server/archive/exports"
 	"spoor/server/auth"
@@ -60,7 +61,7 @@ func (s *Server) routeTable() []route {
 		// Events.
 		{Method: "POST", Path: "/api/events", Name: "event", Key: auth.Write, AnyOrigin: true, HTTP: s.postEvent},
 		{Method: "POST", Path: "/api/events/batch", Name: "batch", Key: auth.Write, AnyOrigin: true, HTTP: s.postBatch},
-		{Method: "POST", Path: "/api/events/export", Name: "export", Key: auth.Read, MaxBody: 2*small + s.opts.Limits.EventBytes, HTTP: s.postExport}, // a cursor may be an event
+		{Method: "POST", Path: "/api/events/export", Name: "export", Key: auth.Read, MaxBody: 2*small + event.ExportLimits().EventBytes, HTTP: s.postExport}, // a cursor may be an event
 		{Method: "GET", Path: "/api/live/events", Name: "live_events", Key: auth.Read, HTTP: s.getLiveEvents},
 
 		// Imports in the dashboard. The leader has their files.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"spoor/engine/event"
 	"spoor/server/admission"
 	"spoor/server/alerts"
 	"spoor/server/annotations"
@@ -141,9 +142,16 @@ func New(back Backend, opts Options) *Server {
 	return s
 }
 
+// maxCollectedEventBytes is the largest event of a collector. With what it adds, it must fit into a message of Kafka, by default 1 MB.
+const maxCollectedEventBytes = 512 << 10
+
 // NewCollector returns a server that only takes events. Of back, it needs Events, Persons, Documents, Governance and Status. elsewhere
 // answers requests of SDKs that are about more than events, such as the values of flags.
 func NewCollector(back Backend, opts Options, elsewhere func(*fasthttp.RequestCtx) error) *Server {
+	if opts.Limits == (event.Limits{}) {
+		opts.Limits = event.DefaultLimits()
+	}
+	opts.Limits.EventBytes = min(opts.Limits.EventBytes, maxCollectedEventBytes)
 	s := newIntake(back, opts)
 	s.elsewhere = elsewhere
 	s.connect(s.collectorRoutes())

@@ -16,7 +16,7 @@ import (
 // Limits of a message of the Raft library, which has none of its own.
 const (
 	// MaxRaftMessageBytes allows for a batch of the largest entries.
-	MaxRaftMessageBytes = 80 << 20
+	MaxRaftMessageBytes = 100 << 20
 	// MaxRaftValueBytes allows for the largest entry.
 	MaxRaftValueBytes = 2 << 20
 	// maxRaftValues limits the names and values in a message. An entry has 13.

@@ -45,6 +45,14 @@ func DefaultLimits() Limits {
 	}
 }
 
+// ExportLimits are DefaultLimits for events that Spoor has written itself. They have more members than
+// were sent, and some characters take three times as many bytes.
+func ExportLimits() Limits {
+	l := DefaultLimits()
+	l.EventBytes *= 4
+	return l
+}
+
 // Maximum values of Limits, which the storage formats can hold.
 const (
 	maxDepth    = 512 // the decoder is recursive

@@ -122,6 +122,9 @@ func (c *Client) Enqueue(ctx context.Context, e Event) error {
 	if err == nil {
 		*buf, err = e.append((*buf)[:0], e.Context, around, static)
 	}
+	if err == nil && c.opts.SpoolDir == "" && int64(len(*buf)) > c.opts.QueueBytes {
+		err = invalid("event %.256q has %d bytes as JSON, more than QueueBytes", e.Name, len(*buf))
+	}
 	if err != nil {
 		c.counters.invalid.Add(1)
 		return err

@@ -208,13 +208,27 @@ func TestBlockWaitsForRoomButNotBeyondItsBound(t *testing.T) {
 
 func TestAnEventLargerThanTheQueueIsRefusedWithoutDroppingAllOthers(t *testing.T) {
 	f := newFake(t)
-	c := f.open(t, func(o *Options) { o.QueueBytes, o.FlushEvery = maxEventBytes, time.Hour })
+	c := f.open(t, func(o *Options) { o.QueueBytes, o.FlushEvery = minQueueBytes, time.Hour })
 	enqueue(t, c, "a")
 	e := event("b")
-	e.Properties = map[string]any{"text": strings.Repeat("x", maxEventBytes)}
+	e.Properties = map[string]any{"text": strings.Repeat("x", minQueueBytes)}
 	require.ErrorIs(t, c.Enqueue(background, e), ErrInvalid)
 	require.NoError(t, c.Close(background))
 	require.Equal(t, []string{"a"}, f.storedIDs())
+}
+
+func TestAnEventOfAMegabyteIsSent(t *testing.T) {
+	for _, dir := range []string{"", t.TempDir()} {
+		f := newFake(t)
+		c := f.open(t, func(o *Options) { o.SpoolDir, o.SpoolBytes = dir, minSpoolBytes })
+		enqueue(t, c, "a")
+		e := event("b")
+		e.Properties = map[string]any{"list": []any{strings.Repeat("x", 1<<20-1000)}}
+		require.NoError(t, c.Enqueue(background, e))
+		enqueue(t, c, "c")
+		require.NoError(t, c.Close(background))
+		require.ElementsMatch(t, []string{"a", "b", "c"}, f.storedIDs())
+	}
 }
 
 func TestAContextThatHasEndedIsNoReasonNotToQueue(t *testing.T) {

@@ -25,7 +25,7 @@ type Event struct {
 
 // Limits of the server, in bytes and years.
 const (
-	maxEventBytes    = 512 << 10
+	maxEventBytes    = 1 << 20
 	maxIdentifyBytes = 128 << 10
 	maxNameBytes     = 256
 	maxIDBytes       = 256

@@ -83,7 +83,7 @@ func TestWhatNoServerWouldTakeIsRefusedAtTheCall(t *testing.T) {
 		"has Traits, which only Identify supports; use Properties": {Name: "n", UserID: "u", Traits: map[string]any{"a": 1}},
 		"limit is 131072":    {Name: IdentifyEvent, UserID: "u", Traits: map[string]any{"x": strings.Repeat("x", maxIdentifyBytes)}},
 		"context of":         {Name: "n", UserID: "u", Context: map[string]any{"x": math.Inf(1)}},
-		"the limit is 52428": {Name: "n", UserID: "u", Properties: map[string]any{"x": strings.Repeat("x", maxEventBytes)}},
+		"the limit is 10485": {Name: "n", UserID: "u", Properties: map[string]any{"x": strings.Repeat("x", maxEventBytes)}},
 	} {
 		err := c.Enqueue(background, e)
 		require.ErrorIs(t, err, ErrInvalid)

@@ -78,6 +78,7 @@ const SyncEach time.Duration = -1
 const (
 	maxBatchEvents = 10_000
 	maxBatchBytes  = 8 << 20
+	minQueueBytes  = 512 << 10
 	minSpoolBytes  = 4 << 20
 )
 
@@ -117,9 +118,9 @@ func (o Options) withDefaults() (Options, error) {
 		return o, fmt.Errorf("option BatchEvents is %d, want 1 to %d", o.BatchEvents, maxBatchEvents)
 	case o.BatchBytes < 1 || o.BatchBytes > maxBatchBytes:
 		return o, fmt.Errorf("option BatchBytes is %d, want 1 to %d", o.BatchBytes, maxBatchBytes)
-	case o.QueueEvents < 1 || o.QueueBytes < maxEventBytes:
+	case o.QueueEvents < 1 || o.QueueBytes < minQueueBytes:
 		return o, fmt.Errorf("a queue of %d events and %d bytes can't hold an event of %d bytes", o.QueueEvents,
-			o.QueueBytes, maxEventBytes)
+			o.QueueBytes, minQueueBytes)
 	case o.SpoolBytes < minSpoolBytes:
 		return o, fmt.Errorf("option SpoolBytes is %d, want at least %d", o.SpoolBytes, minSpoolBytes)
 	case o.SpoolSync < 0 && o.SpoolSync != SyncEach:

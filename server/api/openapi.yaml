@@ -3323,7 +3323,7 @@ components:
       oneOf: [{type: string, format: date-time}, {type: integer}]
     Event:
       type: object
-      description: "At most 512 KiB, 1,000 values and 64 levels. Additional fields are kept."
+      description: "At most 1 MiB, 1,000 values and 64 levels. Additional fields are kept."
       required: [eventName]
       anyOf: [{required: [userId]}, {required: [anonymousId]}]
       properties:

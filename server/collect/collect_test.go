@@ -16,8 +16,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"spoor/server"
 	"spoor/server/collect"
@@ -266,4 +269,63 @@ func keyOf(t *testing.T, response string) string {
 	require.NoError(t, json.Unmarshal([]byte(response), &made), response)
 	require.NotEmpty(t, made.Key, response)
 	return made.Key
+}
+
+// large returns an event of about a size, with texts of a filler.
+func large(id string, bytes int, filler string) string {
+	text := strings.Repeat(filler, bytes/20/len(filler))
+	properties := `"n":1`
+	for i := range 20 {
+		properties += fmt.Sprintf(`,"text%d":"%s"`, i, text)
+	}
+	return fmt.Sprintf(`{"eventId":%q,"eventName":"large","userId":"u1","properties":{%s}}`, id, properties)
+}
+
+// awaitEvents waits until a server has exactly the large events with some IDs.
+func awaitEvents(t *testing.T, serverURL string, ids ...string) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		var got struct{ Events []struct{ EventID string } }
+		require.NoError(c, json.Unmarshal([]byte(request(t, "POST", serverURL+"/api/query", "events of any").body), &got))
+		var found []string
+		for _, e := range got.Events {
+			found = append(found, e.EventID)
+		}
+		require.ElementsMatch(c, ids, found)
+	}, maxWait, 50*time.Millisecond)
+}
+
+func TestACollectorRefusesWhatKafkaWouldNeverTake(t *testing.T) {
+	brokers, serverURL := startKafka(t).ListenAddrs(), startServer(t)
+	readTopic(t, serverURL, brokers)
+	url, _ := startCollector(t, configOf(t, serverURL, brokers))
+	r := request(t, "POST", url+"/api/events", large("too large", 1_000_000, "x"))
+	require.Equal(t, http.StatusRequestEntityTooLarge, r.status)
+	require.Contains(t, r.body, "the limit is 524288")
+	r = request(t, "POST", url+"/api/events", large("grows", 500_000, `\b`)) // it is written as \u0008
+	require.Equal(t, http.StatusRequestEntityTooLarge, r.status)
+	post(t, url+"/api/events", large("fits", 512<<10-340, "x"))
+	awaitEvents(t, serverURL, "fits")
+}
+
+func TestADestinationListsEventsThatAreTooLargeForItsTopic(t *testing.T) {
+	brokers, from, to := startKafka(t).ListenAddrs(), startServer(t), startServer(t)
+	readTopic(t, to, brokers)
+	destination := from + "/api/destinations/lake"
+	r := request(t, "PUT", destination, `{"type":"kafka","url":"kafka://`+brokers[0]+`/events"}`)
+	require.Equal(t, http.StatusOK, r.status, r.body)
+	post(t, from+"/api/events", large("1 MB", 1_000_000, "x"))
+	post(t, from+"/api/events", large("1 MiB", 1<<20-340, "x"))
+	post(t, from+"/api/events", large("small", 100, "x"))
+	awaitEvents(t, to, "1 MB", "small")
+	status := request(t, "GET", destination, "").body
+	require.Contains(t, status, `"eventId":"1 MiB"`)
+	require.Contains(t, status, "raise its max.message.bytes")
+
+	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
+	require.NoError(t, err)
+	defer client.Close()
+	_, err = kadm.NewClient(client).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: new("2097152")}}, "events")
+	require.NoError(t, err)
+	require.Contains(t, post(t, destination+"/replay", `{"failed":true}`), `"delivered":1`)
 }

@@ -63,7 +63,7 @@ func ReadCursor(raw jsontext.Value) (*Position, error) {
 
 // position returns the position of an event. received is used if it has no timestamp.
 func position(line []byte, received int64) (*Position, error) {
-	d := event.NewDecoder(event.DefaultLimits())
+	d := event.NewDecoder(event.ExportLimits())
 	row, rej := d.Add(line, "", func() [16]byte { return [16]byte{} })
 	if rej != nil {
 		return nil, badCursor(rej.Message)

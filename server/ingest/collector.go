@@ -56,15 +56,15 @@ var (
 	ErrTooManyEvents = errors.New("too many events in one request")
 )
 
-// A log entry holds 1 MiB at most. A batch is sealed as soon as it reaches sealBytes or sealRows. The
-// last body or event may exceed that by up to 512 KiB.
+// A log entry holds 1.5 MiB at most. A batch is sealed as soon as it reaches sealBytes or sealRows. The
+// last body or event may exceed that by up to MaxEventBytes.
 const (
 	sealBytes = 384 << 10 // of the encoded batch, estimated
 	sealRows  = 4096
 	// Bodies up to this size share a batch with other requests.
 	maxSharedBody = 256 << 10
 	// MaxEventBytes is the upper limit for CollectorOptions.Limits.EventBytes.
-	MaxEventBytes = 512 << 10
+	MaxEventBytes = 1 << 20
 	// maxInFlight is how many entries wait for the log at once. Only full batches use more than the
 	// first place: other batches gain rows by waiting.
 	maxInFlight = 8

@@ -12,7 +12,7 @@ const (
 	// A chunk of dead letters takes no more from this size on. The last letter may exceed it.
 	sealLetterBytes = 384 << 10
 	// maxLetterBytes is the limit for one dead letter, so that a chunk fits into a log entry.
-	maxLetterBytes = 576 << 10
+	maxLetterBytes = MaxEventBytes + 64<<10
 )
 
 // letterChunk holds the dead letters of one or more requests until they are committed.

@@ -132,7 +132,7 @@ func (r *Request) StoreEvent(c *Collector, body []byte) error {
 		return err
 	}
 	defer c.leave(r)
-	r.takeBuilder(false)
+	r.takeBuilder(len(body) > maxSharedBody)
 	row, rej := r.addOne(body)
 	if rej != nil && rej.Code == event.CodeBatchFull && r.decode.firstRow > 0 {
 		r.takeOwnBuilder()

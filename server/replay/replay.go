@@ -109,7 +109,7 @@ func (a *API) Events(c *api.Request) (any, error) {
 	}
 	d, _ := a.decoders.Get().(*event.Decoder)
 	if d == nil {
-		d = event.NewDecoder(event.DefaultLimits())
+		d = event.NewDecoder(event.ExportLimits())
 	}
 	w := &work{
 		api: a, ctx: c.Context, d: d, answer: Answer{Rejected: []Rejected{}},
@@ -159,7 +159,7 @@ func (w *work) add(i int, line []byte) {
 		w.reject(i, "bad_received_at", "receivedAt is missing or invalid: this endpoint restores exported events; send new events to /api/events/batch")
 		return
 	}
-	if at := t.UnixMicro(); at != w.at || len(w.lines) >= sealRows || w.d.Size() >= sealBytes || w.d.Full() {
+	if at := t.UnixMicro(); at != w.at || len(w.lines) >= sealRows || w.d.Size()+len(line) >= sealBytes || w.d.Full() {
 		w.seal()
 		w.at = at
 	}

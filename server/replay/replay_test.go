@@ -110,3 +110,12 @@ func TestWhoIsWhoIsSaidWithTheOldestTraits(t *testing.T) {
 	require.Len(t, got.(replay.Answer).Rejected, 1)
 	require.Equal(t, []string{"u a 1 traits at 0", "v b 0 traits at 0"}, l.calls)
 }
+
+func TestTheExportOfTheLargestEventIsRestored(t *testing.T) {
+	l := &log{rows: map[string]string{}}
+	list := `["` + strings.Repeat("x", 1<<20-100) + `"]`
+	line := `{"eventId":"a","eventName":"home","userId":"u","properties":{"list":` + list + `},"receivedAt":"2026-05-01T10:00:01.5Z","person":"u"}`
+	got, err := replay.New(l).Events(&api.Request{Context: t.Context(), Body: []byte(line)})
+	require.NoError(t, err)
+	require.Equal(t, 1, got.(replay.Answer).Accepted)
+}

@@ -48,7 +48,7 @@ func readOptions(steps string) (o options) {
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix()), "first `story`; the next one has the next number")
 	flag.DurationVar(&o.length, "time", 10*time.Minute, "begin no more stories after this time")
 	flag.IntVar(&o.stories, "stories", 0, "end after this many stories")
-	flag.StringVar(&o.only, "only", "", "only these steps, such as disk,crash. There are: "+steps)
+	flag.StringVar(&o.only, "only", "", "only these steps, such as disk,crash. There are: "+steps+". With -sizes, only those whose name contains this")
 	flag.IntVar(&o.steps, "steps", 8, "steps of each story")
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the cluster")
 	flag.IntVar(&o.clients, "clients", 4, "clients that send events")
@@ -194,7 +194,7 @@ func (t *trials) single(ctx context.Context) (name string, trial func(*world) er
 	}
 	switch {
 	case t.sizes > 0:
-		return "sizes", func(w *world) error { return grow(ctx, w, t.sizes) }
+		return "sizes", func(w *world) error { return grow(ctx, w, t.sizes, t.only) }
 	case t.gigabytes > 0:
 		return "volume", func(w *world) error { return fill(ctx, w, t.gigabytes) }
 	case t.days > 0:

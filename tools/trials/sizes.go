@@ -3,9 +3,14 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"runtime"
@@ -80,29 +85,7 @@ func sizes() []size {
 				m.answer(ctx, http.MethodPost, "/api/query", `trend users of "seen once" every day from 2026-05-01 to 2026-06-01`),
 				m.answer(ctx, http.MethodPost, "/api/query", `retention "seen once" -> any every day from 2026-05-01 to 2026-06-01`))
 		}},
-		{"events of 480 kB", func(ctx context.Context, m *machine, _ int) error {
-			text := strings.Repeat("0123456789abcdef", 60_000/16)
-			event := func(user, texts int) string {
-				var b strings.Builder
-				fmt.Fprintf(&b, `{"eventId":"h%d","eventName":"huge","userId":"h%d","timestamp":"2026-05-02T00:00:00Z","properties":{"n":1`, user, user)
-				for i := range texts {
-					fmt.Fprintf(&b, `,"text%d":%q`, i, text)
-				}
-				return b.String() + "}}"
-			}
-			for i := range 200 {
-				if _, err := m.ask(ctx, http.MethodPost, "/api/events", event(i, 8)); err != nil {
-					return err
-				}
-			}
-			_, err := m.ask(ctx, http.MethodPost, "/api/events", event(200, 17))
-			if no := (*refusal)(nil); !errors.As(err, &no) || no.status/100 != 4 {
-				return fmt.Errorf("an event of 1 MB: %w", err)
-			}
-			return nil
-		}, func(ctx context.Context, m *machine, _ int) error {
-			return errors.Join(m.expect(ctx, "huge", 200), m.answer(ctx, http.MethodPost, "/api/query", "events of huge from 2026-05-01 to 2026-06-01 limit 10"))
-		}},
+		{largeEvents, sendLargeEvents, checkLargeEvents},
 		{"500 dashboards", func(ctx context.Context, m *machine, _ int) error {
 			return each(500, func(i int) error {
 				_, err := m.ask(ctx, http.MethodPut, fmt.Sprintf("/api/boards/board-%d", i), fmt.Sprintf(`{"title":"Board %d","tiles":[{"title":"Events","query":"trend count of any every day last 7d"}]}`, i))
@@ -136,6 +119,76 @@ func sizes() []size {
 			})
 		}},
 	}
+}
+
+// largeEvents is the size whose server has only smallMemory.
+const largeEvents = "600 events of 1 MiB"
+
+// largeEvent returns an event with exactly so many bytes. Its texts are all different. Those of the first half of the events compress
+// very well, the others hardly.
+func largeEvent(number, bytes int) string {
+	const texts, end = 17, `"}}`
+	var b strings.Builder
+	at := firstOfMay.Add(time.Duration(number) * time.Second).Format(time.RFC3339)
+	fmt.Fprintf(&b, `{"eventId":"h%d","eventName":"huge","userId":"h%d","timestamp":%q,"properties":{"n":"%d`, number, number%97, at, number)
+	random := rand.NewChaCha8([32]byte{byte(number), byte(number >> 8)})
+	for i := range texts {
+		fmt.Fprintf(&b, `","text%d":"`, i)
+		length := (bytes - b.Len() - len(end)) / (texts - i)
+		raw := make([]byte, length)
+		if number < 300 {
+			_, _ = random.Read(raw[:16])
+		} else {
+			_, _ = random.Read(raw)
+		}
+		b.WriteString(base64.StdEncoding.EncodeToString(raw)[:length])
+	}
+	return b.String() + end
+}
+
+func sendLargeEvents(ctx context.Context, m *machine, _ int) error {
+	_, err := m.ask(ctx, http.MethodPost, "/api/events", largeEvent(0, 1<<20+1))
+	if statusOf(err) != http.StatusRequestEntityTooLarge {
+		return fmt.Errorf("an event of 1 MiB and a byte: %w", err)
+	}
+	return each(600, func(i int) error {
+		event := largeEvent(i, 1<<20)
+		return retry(ctx, time.Minute, func() error {
+			_, err := m.wait(ctx, http.MethodPost, "/api/events", event)
+			return err
+		})
+	})
+}
+
+func checkLargeEvents(ctx context.Context, m *machine, _ int) error {
+	err := errors.Join(m.answer(ctx, http.MethodPost, "/api/admin/compact", ""), m.expect(ctx, "huge", 600),
+		m.answer(ctx, http.MethodPost, "/api/query", "events of huge from 2026-05-01 to 2026-06-01 limit 1000"),
+		m.answer(ctx, http.MethodPost, "/api/query", `trend count of huge[text16 contains "spoor"] from 2026-05-01 to 2026-06-01`))
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	export, err := m.wait(ctx, http.MethodPost, "/api/events/export", "{}")
+	if err != nil {
+		return fmt.Errorf("export: %w", err)
+	}
+	m.answers = append(m.answers, timed{time.Since(began), "the export of all"})
+	type content struct{ Properties map[string]string }
+	number := 0
+	for line := range bytes.Lines(export) {
+		var got, want content
+		if err := errors.Join(json.Unmarshal(line, &got), json.Unmarshal([]byte(largeEvent(number, 1<<20)), &want)); err != nil {
+			return err
+		}
+		if !maps.Equal(got.Properties, want.Properties) {
+			return fmt.Errorf("event %d has changed in the export", number)
+		}
+		number++
+	}
+	if number != 600 {
+		return fmt.Errorf("the export has %d events", number)
+	}
+	return nil
 }
 
 // each calls f for the numbers below n, from several goroutines. It returns the first error.
@@ -217,12 +270,15 @@ func (m *machine) expect(ctx context.Context, of string, want int) error {
 	return nil
 }
 
-// grow loads each size into a new server, and prints a line for each.
-func grow(ctx context.Context, w *world, scale int) error {
+// grow loads each size into a new server, and prints a line for each. only is a part of their names.
+func grow(ctx context.Context, w *world, scale int, only string) error {
 	fmt.Printf("%d cores\n", runtime.NumCPU())
 	for i, s := range sizes() {
 		name := strings.ReplaceAll(s.name, "%d events", fmt.Sprintf("%d events", 5*scale))
 		name = strings.ReplaceAll(name, "%d people", fmt.Sprintf("%d people", 10*scale))
+		if !strings.Contains(name, only) {
+			continue
+		}
 		if err := w.growBy(ctx, i+1, name, s, scale); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
@@ -230,12 +286,17 @@ func grow(ctx context.Context, w *world, scale int) error {
 	return nil
 }
 
-func (w *world) growBy(ctx context.Context, number int, name string, s size, scale int) error {
+func (w *world) growBy(ctx context.Context, number int, name string, s size, scale int) (err error) {
 	m, err := newMachine(w, number)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = m.close() }()
+	defer func() { err = errors.Join(err, m.close()) }()
+	if name == largeEvents {
+		if m.memory, err = newMemoryLimit(m.name()); err != nil {
+			fmt.Println("The server runs without a memory limit:", err)
+		}
+	}
 	if err := errors.Join(m.start(), m.ready(ctx)); err != nil {
 		return err
 	}

@@ -223,6 +223,12 @@ describe("the calls", () => {
 });
 
 describe("a spool", () => {
+  test("takes an event of 1 MB", async () => {
+    const client = start({ spoolDir: dir });
+    client.track(event(), { n: 0, list: ["x".repeat(1_000_000)] }, who);
+    await expectOnce(1);
+  });
+
   test("is for one client at a time; another one says so and goes on in memory", async () => {
     const problems: string[] = [];
     const one = start({ spoolDir: dir });

@@ -66,6 +66,7 @@ export interface Client {
 }
 
 const DAY = 86_400_000;
+const MAX_EVENT = 512 << 10; // bytes of JSON; a larger event would empty the queue in localStorage
 const MAX_HELD = 100;
 const MAX_UNSETTLED = 200; // events for the beacon
 
@@ -196,7 +197,7 @@ export function init(options: Options, parts: Parts = {}): Client {
       gpc: (navigator as { globalPrivacyControl?: boolean }).globalPrivacyControl || undefined,
       ...o.context,
     };
-    const json = writeEvent({ name: event, properties, traits, options, userId, anonymousId, context }, id, at, o);
+    const json = writeEvent({ name: event, properties, traits, options, userId, anonymousId, context }, id, at, o, MAX_EVENT);
     if (json) {
       const item: Item = [id, json];
       if (verdict) {

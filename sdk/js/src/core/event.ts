@@ -1,7 +1,6 @@
 import { type CommonOptions, type EventOptions, IDENTIFY, type Members, type Plugin, type SpoorEvent } from "./api.js";
 
-/** Longest event and identify call that a server takes, in bytes of JSON. */
-const MAX_EVENT = 512 << 10;
+/** Longest identify call that a server takes, in bytes of JSON. */
 const MAX_CALL = 128 << 10;
 
 /** Writes JSON. Half a surrogate pair, which no server takes, becomes U+FFFD. */
@@ -24,9 +23,9 @@ export interface Draft {
 /**
  * Makes the event, shows it to the hooks and writes it as JSON; undefined where a hook
  * dropped it, where it is a call that says nothing, of one id without traits, or where it
- * can never be stored, of which onDead is told.
+ * can never be stored, of which onDead is told. maxEvent is in bytes of JSON.
  */
-export function writeEvent<C>(d: Draft, id: string, now: number, o: CommonOptions<C>): string | undefined {
+export function writeEvent<C>(d: Draft, id: string, now: number, o: CommonOptions<C>, maxEvent: number): string | undefined {
   const options = d.options || {};
   const eventId = options.eventId || id;
   let event: SpoorEvent | undefined;
@@ -66,7 +65,7 @@ export function writeEvent<C>(d: Draft, id: string, now: number, o: CommonOption
       ? "no name"
       : !userId && !anonymousId
         ? "neither userId nor anonymousId"
-        : json.length > (call ? MAX_CALL : MAX_EVENT)
+        : json.length > (call ? MAX_CALL : maxEvent)
           ? "too large"
           : "";
     if (!problem) {

@@ -55,6 +55,9 @@ export interface Client {
 
 /** How many exposures are remembered; further ones are sent again and dropped by the server. */
 const MAX_EXPOSURES = 20_000;
+
+/** Longest event that a server takes, in bytes of JSON. */
+const MAX_EVENT = 1 << 20;
 const DAY = 86_400_000;
 
 /** Starts a client. */
@@ -124,7 +127,7 @@ export function init(options: Options): Client {
       }
       const at = now();
       const id = newId(at);
-      const json = writeEvent({ name, properties, traits, options, context: fixed }, id, at, o);
+      const json = writeEvent({ name, properties, traits, options, context: fixed }, id, at, o, MAX_EVENT);
       if (json) {
         queue.add([spool ? spool.nextKey() : id, json]);
       }
