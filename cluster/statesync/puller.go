@@ -38,6 +38,9 @@ const Dir = "incoming"
 type Options struct {
 	FS  vfs.FS // default: the operating system's
 	Dir string // on the disk of the store
+	// Stores are directories with segments of this node, damaged or not. What a transfer finds there,
+	// it does not download. They need not exist.
+	Stores []string
 	// Dial returns the state of a node.
 	Dial func(node, address string) (Source, error)
 	// BytesPerSecond limits the transfer rate; 0 means no limit.
@@ -55,7 +58,8 @@ type Puller struct {
 	unclean     bool        // whether Dir may contain files
 	staged      atomic.Bool // whether a state waits for Swap or Discard
 	done, total atomic.Int64
-	next        time.Time // when the next byte may be requested
+	next        time.Time      // when the next byte may be requested
+	local       []localSegment // during a transfer
 }
 
 var _ cluster.StateReceiver = (*Puller)(nil)
@@ -136,6 +140,8 @@ func (p *Puller) fetch(ctx context.Context, src Source, atLeast uint64) (*engine
 	if err := p.prepare(files); err != nil {
 		return nil, err
 	}
+	p.local = p.localSegments()
+	defer func() { p.local = nil }()
 	moved := int64(0)
 	for i := range files {
 		n, err := p.receive(ctx, src, &files[i])
@@ -233,8 +239,18 @@ func (p *Puller) file(ctx context.Context, src Source, f *engine.SnapshotFile) (
 		p.done.Add(f.Bytes)
 		return 0, err
 	}
-	return p.pull(ctx, src, f, name)
+	_, err = p.opts.FS.Stat(name + partSuffix)
+	isBegun := err == nil || p.beginWithTwin(ctx, src, f, name+partSuffix)
+	moved, err = p.pull(ctx, src, f, name)
+	if !isBegun || !errors.Is(err, errChecksum) {
+		return moved, err
+	}
+	p.done.Add(-f.Bytes) // the bytes that were here may be the wrong ones
+	again, err := p.pull(ctx, src, f, name)
+	return moved + again, err
 }
+
+var errChecksum = errors.New("the received bytes have the checksum")
 
 func (p *Puller) sum(ctx context.Context, name string, size int64) (string, error) {
 	h, err := p.opts.FS.Open(name)
@@ -289,7 +305,7 @@ func (p *Puller) pull(ctx context.Context, src Source, f *engine.SnapshotFile, n
 		return moved, err
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != f.SHA256 {
-		return moved, errors.Join(fmt.Errorf("the received bytes have the checksum %s instead of %s", got, f.SHA256),
+		return moved, errors.Join(fmt.Errorf("%w %s instead of %s", errChecksum, got, f.SHA256),
 			p.opts.FS.Remove(part))
 	}
 	return moved, p.opts.FS.Rename(part, name)

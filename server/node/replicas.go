@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"spoor/cluster"
+	"spoor/cluster/datadir"
 	"spoor/cluster/replicacheck"
 	"spoor/cluster/statesync"
 	"spoor/cluster/transport"
@@ -45,9 +46,11 @@ func newReplicas(cfg ReplicaConfig, log *slog.Logger) *replicas {
 
 // receiver returns what replaces the state of db by that of another node.
 func (r *replicas) receiver(db *engine.DB, fsys vfs.FS, dataDir string) cluster.StateReceiver {
+	store := filepath.Join(dataDir, datadir.StoreDir)
 	return statesync.NewPuller(db, statesync.Options{
 		FS:             fsys,
 		Dir:            filepath.Join(dataDir, statesync.Dir),
+		Stores:         []string{store, store + damagedSuffix},
 		BytesPerSecond: r.cfg.PullBytes,
 		Logger:         r.log,
 		Dial: func(node, address string) (statesync.Source, error) {
