@@ -51,7 +51,7 @@ func TestAnInvalidSingleEventIsRejected(t *testing.T) {
 		`{"eventName":"home","userId":"u"} {}`: "malformed_json",
 		`{"eventName":"home","userId":"u","x":undefined}`:                             "malformed_json",
 		`{"eventName":"home","userId":"u","properties":[1]}`:                          "bad_properties",
-		`{"eventName":"home","userId":"u","properties":` + deep(100_000) + `}`:        "too_deep",
+		`{"eventName":"home","userId":"u","properties":` + deep(200_000) + `}`:        "too_deep",
 		`{"eventName":"home","userId":"u","properties":{"x":"` + long(70_000) + `"}}`: "string_too_long",
 	} {
 		r := n.post("/api/events", body)
