@@ -166,6 +166,19 @@ func (i *Identity) AnonText(person, ref uint32) []byte {
 	return i.x.AnonText(person, ref)
 }
 
+// BelongsTo returns the key of the person of a row if its ids do not tell it, else nil. See person.Graph.BelongsTo.
+func (i *Identity) BelongsTo(person, userRef, anonRef uint32) []byte {
+	if i.v.Erasures == 0 {
+		return nil
+	}
+	i.x.RLock()
+	defer i.x.RUnlock()
+	return i.x.BelongsTo(person, userRef, anonRef)
+}
+
+// IsRetired reports whether an ordinal has no rows any more, because they were deleted or stored again with other ones.
+func (i *Identity) IsRetired(p uint32) bool { return i.v.Gone != nil && i.v.Gone.Has(p) }
+
 // MergedSince returns nil if nobody was merged since a file was written, and otherwise all persons that were ever merged into
 // others. It returns the same pointer until there are more merges.
 func (i *Identity) MergedSince(r *segment.Reader) *index.Persons {

@@ -31,6 +31,9 @@ type Row struct {
 	ReceivedAt int64
 	Person     []byte
 	Source     []byte
+
+	// BelongsTo is the key of the person if the ids do not tell it; see person.Graph.BelongsTo. It is not part of the JSON.
+	BelongsTo []byte
 }
 
 // AppendJSON appends the event as compact JSON: equal to what was sent, with its eventId and what

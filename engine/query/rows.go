@@ -15,6 +15,7 @@ type rowReader struct {
 	x       *exec
 	scratch segment.Scratch
 	codes   []uint32
+	users   []uint32
 	nums    []float64
 	ints    []int64
 	has     []bool
@@ -138,19 +139,21 @@ func (r *rowReader) span(p *scan.Part, columns []segment.Column, from, to int, r
 			f(rows[i], int(refs[i].row)-from)
 		}
 	}
-	if err := s.Users(r.codes, from, to, x); err != nil {
+	r.users = slices.Grow(r.users[:0], n)[:n]
+	if err := s.Users(r.users, from, to, x); err != nil {
+		return err
+	}
+	if err := s.Anons(r.codes, from, to, x); err != nil {
 		return err
 	}
 	each(func(row *event.Row, at int) {
 		person := segment.KeyPerson(keys[at])
 		row.Name = []byte(s.Event())
 		row.Person = []byte(id.Name(person))
-		row.UserID = id.UserText(person, r.codes[at])
+		row.UserID = id.UserText(person, r.users[at])
+		row.AnonymousID = id.AnonText(person, r.codes[at])
+		row.BelongsTo = id.BelongsTo(person, r.users[at], r.codes[at])
 	})
-	if err := s.Anons(r.codes, from, to, x); err != nil {
-		return err
-	}
-	each(func(row *event.Row, at int) { row.AnonymousID = id.AnonText(segment.KeyPerson(keys[at]), r.codes[at]) })
 	r.ints = slices.Grow(r.ints[:0], n)[:n]
 	if err := s.Received(r.ints, from, to, x); err != nil {
 		return err
@@ -287,6 +290,7 @@ func (r *rowReader) one(s *segment.Section, columns []segment.Column, at int, pe
 		return err
 	}
 	row.AnonymousID = id.AnonText(person, anon)
+	row.BelongsTo = id.BelongsTo(person, user, anon)
 	if row.ReceivedAt, err = s.ReceivedAt(at); err != nil {
 		return err
 	}

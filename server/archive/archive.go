@@ -380,7 +380,7 @@ func (t *Archive) reconcileWith(ctx context.Context, view *engine.View, day int3
 			have.refused = state
 		}
 		return err
-	case rows == have.Rows && !t.encrypting && slices.ContainsFunc(have.Files, t.hasOtherKey):
+	case rows == have.Rows && !t.encrypting && (slices.ContainsFunc(have.Files, t.hasOtherKey) || have.mayMistakePersons(view.Erasures())):
 		t.encrypting = true
 		return t.rewrite(ctx, view, day)
 	case rows > have.Rows && now.Sub(have.lateAt) >= t.opts.LateEvery:

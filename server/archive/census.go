@@ -25,24 +25,26 @@ type Events interface {
 
 // sumOf returns a hash of everything that a file keeps of an event. Sums of these hashes tell
 // whether two sets of events are equal.
-func sumOf(json, source []byte, receivedAt int64, buf []byte) (sum uint64, next []byte) {
+func sumOf(json, source, belongsTo []byte, receivedAt int64, buf []byte) (sum uint64, next []byte) {
 	buf = append(append(buf[:0], json...), 0)
 	buf = append(append(buf, source...), 0)
 	if source != nil {
 		buf = append(buf, 1)
 	}
 	buf = binary.LittleEndian.AppendUint64(buf, uint64(receivedAt))
+	buf = append(buf, belongsTo...)
 	h := sha256.Sum256(buf)
 	return binary.LittleEndian.Uint64(h[:]), buf
 }
 
-// whoOf returns a hash of the eventId, userId and anonymousId of an event.
-func whoOf(id, user, anon, buf []byte) (sum uint64, next []byte) {
+// whoOf returns a hash of the eventId, userId, anonymousId and belongsTo of an event.
+func whoOf(id, user, anon, belongsTo, buf []byte) (sum uint64, next []byte) {
 	buf = buf[:0]
 	for _, t := range [][]byte{id, user, anon} {
 		buf = binary.AppendUvarint(buf, uint64(len(t)))
 		buf = append(buf, t...)
 	}
+	buf = append(buf, belongsTo...)
 	h := sha256.Sum256(buf)
 	return binary.LittleEndian.Uint64(h[:]), buf
 }
@@ -84,7 +86,8 @@ func whoIn(view *engine.View, day int32) (rows int64, sum uint64, err error) {
 				person := segment.KeyPerson(k[i])
 				var h uint64
 				id = ids.AppendText(id[:0], i)
-				h, buf = whoOf(id, view.Identity.UserText(person, u[i]), view.Identity.AnonText(person, a[i]), buf)
+				h, buf = whoOf(id, view.Identity.UserText(person, u[i]), view.Identity.AnonText(person, a[i]),
+					view.Identity.BelongsTo(person, u[i], a[i]), buf)
 				sum += h
 			}
 		}
@@ -196,7 +199,7 @@ func (c *census) schema(events []string) *parquet.Schema {
 	for _, e := range events {
 		add(c.paths[e])
 	}
-	return parquet.NewSchema(all)
+	return parquet.NewArchiveSchema(all)
 }
 
 // dayQuery returns the query for the events of a day: with some names, or all if events is nil,

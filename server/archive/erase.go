@@ -115,7 +115,7 @@ func (t *Archive) compare(ctx context.Context, view *engine.View, day int32) (*c
 		var buf []byte
 		err := t.eachOf(ctx, &have.Files[i], func(e *parquet.Event) error {
 			k := known{id: idOf(e.ID), file: int32(i)}
-			k.sum, buf = sumOf(e.JSON, e.Source, e.ReceivedAt, buf)
+			k.sum, buf = sumOf(e.JSON, e.Source, e.BelongsTo, e.ReceivedAt, buf)
 			goes, asked := expired[string(e.Name)]
 			if !asked {
 				goes = view.Expired(string(e.Name), day)
@@ -185,8 +185,11 @@ func (t *Archive) rewrite(ctx context.Context, view *engine.View, day int32) err
 	if !slices.Contains(c.dirty, true) {
 		reason = becauseKey
 	}
+	if reason == becauseKey && !slices.ContainsFunc(have.Files, t.hasOtherKey) {
+		reason = becauseFormat
+	}
 	for i := range have.Files {
-		c.dirty[i] = c.dirty[i] || t.hasOtherKey(have.Files[i])
+		c.dirty[i] = c.dirty[i] || t.hasOtherKey(have.Files[i]) || have.Files[i].mayMistakePersons(view.Erasures())
 	}
 	if c.expired {
 		reason = becauseExpired

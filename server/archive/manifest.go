@@ -54,6 +54,8 @@ type File struct {
 	Late   bool   `json:"late,omitzero"` // whether it contains events that arrived after the day was archived
 	// Encryption names the key of the file; it is empty if the file is not encrypted.
 	Encryption string `json:"encryption,omitempty"`
+	// HasBelongsTo is false if an earlier version wrote the file, without that column.
+	HasBelongsTo bool `json:"hasBelongsTo,omitzero"`
 
 	MinTime string `json:"minTime"`
 	MaxTime string `json:"maxTime"`
@@ -77,6 +79,7 @@ const (
 	becauseExpired = "retention"
 	becauseMerged  = "merged" // for files of late events
 	becauseKey     = "encryption"
+	becauseFormat  = "format"
 )
 
 // Erased is the log index up to which deletions were applied to all days.

@@ -108,7 +108,7 @@ func (o *output) finish(day int32, now time.Time) (*File, error) {
 	sum := string(hexSum(o.hash))
 	f := &File{
 		Key: o.place.dir(day) + kind + sum[:shaInName] + ".parquet", Rows: int64(o.w.Rows()), Bytes: o.f.Size(),
-		SHA256: sum, Encryption: o.key,
+		SHA256: sum, Encryption: o.key, HasBelongsTo: true,
 		Event: o.place.event, Source: o.place.source, Late: o.late, Written: stamp(now),
 		MinTime: stamp(time.UnixMicro(o.min)), MaxTime: stamp(time.UnixMicro(o.max)),
 	}

@@ -10,6 +10,7 @@ import (
 
 	"spoor/engine"
 	"spoor/engine/event"
+	"spoor/engine/objstore"
 	"spoor/internal/vfs"
 	"spoor/server/archive/parquet"
 )
@@ -34,8 +35,8 @@ func (t *Archive) writePersons(ctx context.Context, erasing bool) error {
 		return err
 	}
 	defer view.Release()
+	isCurrent := !t.wrote && (t.opts.Keys == nil || t.persons.Encryption == t.opts.Keys.name())
 	t.wrote = false
-	isCurrent := t.opts.Keys == nil || t.persons.Encryption == t.opts.Keys.name()
 	if isCurrent && view.AppliedIndex == t.persons.Through && view.Erasures() == t.persons.Erasures {
 		return nil
 	}
@@ -104,6 +105,9 @@ func writeIdentity(out io.Writer, who *engine.Identity, keys *Keys) (rows int64,
 		if who.Person(n) != n {
 			continue // merged into another person
 		}
+		if who.IsRetired(n) {
+			continue // it still has the devices that were unlinked
+		}
 		user, anons := who.IDs(n, maxPersonIDs)
 		traits := who.Traits(n)
 		if user == nil && len(traits) == 0 {
@@ -120,4 +124,33 @@ func writeIdentity(out io.Writer, who *engine.Identity, keys *Keys) (rows int64,
 		}
 	}
 	return int64(w.Rows()), w.Close()
+}
+
+// mayMistakePersons reports whether the ids in a file can name the wrong person, because it does not say who was anonymised or
+// unlinked. erasures is the log index of the last deletion of any kind: those two are not recorded for ever.
+func (f *File) mayMistakePersons(erasures uint64) bool { return erasures > 0 && !f.HasBelongsTo }
+
+func (d *Day) mayMistakePersons(erasures uint64) bool {
+	return slices.ContainsFunc(d.Files, func(f File) bool { return f.mayMistakePersons(erasures) })
+}
+
+// DoubtAboutPersons says why the days and the identity graph of an archive may not tell the person of every event, or returns "".
+// persons can be nil.
+func DoubtAboutPersons(ctx context.Context, store objstore.Store, days []Day, persons *Persons) (string, error) {
+	var erased Erased
+	if _, _, err := readJSON(ctx, store, erasedKey, &erased); err != nil || persons == nil {
+		return "", err
+	}
+	for i := range days {
+		d := &days[i]
+		switch {
+		case d.Rows == 0:
+		case max(d.Erasures, erased.Erasures) != persons.Erasures:
+			return "a deletion has reached only a part of the archive, so people can be counted twice; ask again after the server's --erase-within", nil
+		case d.mayMistakePersons(persons.Erasures):
+			return "an earlier version wrote " + d.Date + " without saying who was anonymised or unlinked, so such people are counted wrongly; " +
+				"a running server rewrites one such day a minute", nil
+		}
+	}
+	return "", nil
 }

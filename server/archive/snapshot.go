@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"spoor/engine"
-	"spoor/engine/erasure"
 	"spoor/segment"
 	"spoor/server/archive/parquet"
 )
@@ -63,16 +62,13 @@ type recentEvents struct {
 
 // Snapshot completes the archive with unencrypted files in dir, which the caller deletes. Any goroutine on any node can call it.
 func (t *Archive) Snapshot(ctx context.Context, view *engine.View, sel *Selection, columns parquet.Paths, dir string) (*Snapshot, error) {
-	if err := t.checkPersons(); err != nil {
-		return nil, err
-	}
 	archived, recent, err := t.divide(ctx, view, sel)
 	if err != nil {
 		return nil, err
 	}
 	s := &Snapshot{Archived: archived, Recent: filepath.Join(dir, "recent.parquet"), Persons: filepath.Join(dir, "persons.parquet")}
 	err = writeLocal(s.Recent, func(out io.Writer) error {
-		w := parquet.NewWriter(out, parquet.NewSchema(columns), nil)
+		w := parquet.NewWriter(out, parquet.NewArchiveSchema(columns), nil)
 		for _, r := range recent {
 			q, err := dayQuery(r.day, slices.Sorted(maps.Keys(sel.Events)), r.after)
 			if err != nil {
@@ -87,25 +83,26 @@ func (t *Archive) Snapshot(ctx context.Context, view *engine.View, sel *Selectio
 	if err != nil {
 		return nil, err
 	}
-	return s, writeLocal(s.Persons, func(out io.Writer) error {
+	err = writeLocal(s.Persons, func(out io.Writer) error {
 		_, err := writeIdentity(out, view.Identity, nil)
 		return err
 	})
+	if err != nil {
+		return nil, err
+	}
+	return s, t.checkErasures(view)
 }
 
-// checkPersons returns an error if the ids of an event do not always tell its person.
-func (t *Archive) checkPersons() error {
-	records, err := t.opts.Erasures()
+// checkErasures returns an error if something was deleted since a view was taken. The ids of its events are read from the
+// current identity graph.
+func (t *Archive) checkErasures(view *engine.View) error {
+	now, err := t.events.View()
 	if err != nil {
 		return err
 	}
-	if len(records) >= engine.MaxErasures {
-		return fmt.Errorf("%w: after %d deletions, it is unknown whether somebody was unlinked", ErrNoSnapshot, engine.MaxErasures)
-	}
-	for i := range records {
-		if kind := records[i].Kind; kind == erasure.Anonymise || kind == erasure.Unlink {
-			return fmt.Errorf("%w: only the server knows the events of people who were anonymised or unlinked", ErrNoSnapshot)
-		}
+	defer now.Release()
+	if now.Erasures() != view.Erasures() {
+		return fmt.Errorf("%w: something was deleted meanwhile", ErrNoSnapshot)
 	}
 	return nil
 }
@@ -134,7 +131,7 @@ func (t *Archive) divide(ctx context.Context, view *engine.View, sel *Selection)
 		if err != nil {
 			return nil, nil, err
 		}
-		isErased := max(d.Erasures, erased) == view.Erasures()
+		isErased := max(d.Erasures, erased) == view.Erasures() && !d.mayMistakePersons(view.Erasures())
 		if d.Rows == 0 || early != d.Rows || !isErased || d.Through > view.AppliedIndex {
 			recent = append(recent, recentEvents{day: day})
 			local += selected[day]

@@ -27,9 +27,9 @@ type sum struct {
 func (s *sum) add(row *event.Row) uint64 {
 	s.json = parquet.AppendEvent(s.json[:0], row)
 	var h uint64
-	h, s.buf = sumOf(s.json, row.Source, row.ReceivedAt, s.buf)
+	h, s.buf = sumOf(s.json, row.Source, row.BelongsTo, row.ReceivedAt, s.buf)
 	var who uint64
-	who, s.buf = whoOf(row.ID, row.UserID, row.AnonymousID, s.buf)
+	who, s.buf = whoOf(row.ID, row.UserID, row.AnonymousID, row.BelongsTo, s.buf)
 	s.rows++
 	s.hash += h
 	s.who += who

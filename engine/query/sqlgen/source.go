@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"spoor/engine/person"
 )
 
 // Source is an archive as the SQL engine sees it: files, or tables with the same columns.
@@ -29,6 +31,10 @@ type Source struct {
 	Columns map[string]bool
 	// IsWide is set if a file can lack the columns of rare fields, so that these must be read from the JSON of the events.
 	IsWide bool
+	// HasBelongsTo is set if there is the column belongsTo, with the person of events whose ids do not tell it.
+	HasBelongsTo bool
+	// Warning says why results can differ from those of Spoor; "" if they cannot. The SQL has it as a comment.
+	Warning string
 	// SortsJoins is set if the engine is DuckDB and runs SortJoins first. Most funnels take half the time then.
 	SortsJoins bool
 	// Cohort returns the text of a saved users query, or "". It can be nil.
@@ -179,10 +185,10 @@ func (s *script) personsFrom() string {
 	return s.reading(base, []string{s.src.Persons}, []string{"userId", "anonymousId", "traits"})
 }
 
-// A userId and an anonymousId can have the same text, and are two persons then.
+// Persons are named as in the column belongsTo.
 const (
-	userPrefix    = "u:"
-	visitorPrefix = "a:"
+	userPrefix    = person.UserPrefix
+	visitorPrefix = person.DevicePrefix
 )
 
 // baseSteps are the events with their persons, and the traits that the statement uses.
@@ -196,21 +202,30 @@ func (s *script) baseSteps() []step {
 	}
 	own = append(own, as(fmt.Sprintf(s.micros, "e."+s.d.name("timestamp")), "t"), as(fmt.Sprintf(s.micros, "e."+s.d.name("receivedAt")), "received"))
 	persons := s.personsFrom()
+	user := "'" + userPrefix + "' || e." + s.d.name("userId")
+	visitor := "'" + visitorPrefix + "' || e." + s.d.name("anonymousId")
+	// The first of these that is not null is the person, unless it is a device that has a user.
+	keys := []string{user, visitor}
+	device := when("e."+s.d.name("userId")+" IS NULL", "e."+s.d.name("anonymousId"))
+	if s.src.HasBelongsTo {
+		columns = append(columns, "belongsTo")
+		belongsTo := "e." + s.d.name("belongsTo")
+		keys = slices.Insert(keys, 0, belongsTo)
+		device = fmt.Sprintf("CASE WHEN %s IS NULL THEN %s WHEN %s THEN substr(%[1]s, 3) END", belongsTo, device,
+			fmt.Sprintf(s.startsWith, belongsTo, s.d.quoted(visitorPrefix)))
+	}
 	stored := table{columns: own, from: s.eventsFrom(columns) + " AS e"}
-	user := func(id string) string { return "'" + userPrefix + "' || " + id }
 	var steps []step
-	if persons == "" {
-		stored.columns = append(stored.columns, "coalesce("+user("e."+s.d.name("userId"))+", '"+visitorPrefix+"' || e."+s.d.name("anonymousId")+") AS person")
-	} else {
+	if persons != "" {
 		steps = append(steps, step{"linked", "the user of each device", table{
 			columns: []string{s.d.name("anonymousId") + " AS device", "min(" + s.d.name("userId") + ") AS owner"},
 			from:    persons + " AS p", where: []string{s.d.name("anonymousId") + " IS NOT NULL", s.d.name("userId") + " IS NOT NULL"},
 			groupBy: []string{s.d.name("anonymousId")},
 		}.String()})
-		stored.columns = append(stored.columns,
-			"coalesce("+user("e."+s.d.name("userId"))+", "+user("linked.owner")+", '"+visitorPrefix+"' || e."+s.d.name("anonymousId")+") AS person")
-		stored.from += "\nLEFT JOIN linked ON e." + s.d.name("userId") + " IS NULL AND e." + s.d.name("anonymousId") + " = linked.device"
+		keys = slices.Insert(keys, 0, "'"+userPrefix+"' || linked.owner")
+		stored.from += "\nLEFT JOIN linked ON " + device + " = linked.device"
 	}
+	stored.columns = append(stored.columns, "coalesce("+strings.Join(keys, ", ")+") AS person")
 	stored.where = s.timeBounds("e."+s.d.name("timestamp"), s.reach.from, s.reach.to)
 	steps = append(steps, computed(step{"stored", "events with their person", stored.String()}, s.eventColumns)...)
 	if len(s.traits) > 0 {

@@ -90,6 +90,9 @@ func write(q *parser.Query, d Dialect, src *Source, now time.Time, in Period, en
 	date := func(micros int64) string { return time.UnixMicro(micros).UTC().Format(time.RFC3339Nano) }
 	text = fmt.Sprintf("-- %s\n-- Times are microseconds since 1970: %d is %s, and %d is %s.\n%s", q.Resolved(now), in.From, date(in.From), in.To, date(in.To), s.render(last))
 	text += s.settings
+	if src.Warning != "" {
+		text = "-- Warning: " + src.Warning + "\n" + text
+	}
 	if d == ClickHouse && len(text) > maxClickHouse {
 		return nil, "", refuse("so many periods, because ClickHouse reads at most %d KiB of SQL; use longer ones or a shorter range", maxClickHouse>>10)
 	}

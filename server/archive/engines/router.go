@@ -118,7 +118,7 @@ func (r *Router) send(ctx context.Context, s *Setting, q *parser.Query, opt quer
 		return nil, err
 	}
 	defer j.view.Release()
-	j.src = sqlgen.Source{Column: parquet.ColumnName, Through: j.view.DataThrough, Cohort: r.cohort}
+	j.src = sqlgen.Source{Column: parquet.ColumnName, Through: j.view.DataThrough, Cohort: r.cohort, HasBelongsTo: true}
 	t, err := sqlgen.Generate(q, j.dialect, j.src, j.now)
 	if err != nil {
 		return nil, err

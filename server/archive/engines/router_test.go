@@ -29,8 +29,9 @@ import (
 // project is a store with an archive and another engine.
 type project struct {
 	*engines.Router
-	t  *testing.T
-	db *engine.DB
+	t      *testing.T
+	db     *engine.DB
+	rounds int // of the archive, whose clock advances by a day with each
 }
 
 func newProject(t *testing.T, d sqlgen.Dialect, now time.Time) *project {
@@ -44,13 +45,18 @@ func newProject(t *testing.T, d sqlgen.Dialect, now time.Time) *project {
 	r.Native = query.New(db, query.Limits{}, r.Now)
 	r.Files, err = objstore.Open(t.TempDir(), objstore.Options{})
 	require.NoError(t, err)
-	r.Archive = archive.New(r.Files, stored{db, r.Native}, archive.Options{
-		Store: func(context.Context) (string, error) { return "store", nil }, Dir: filepath.Join(t.TempDir(), "shop"),
-		Now: func() time.Time { return now.AddDate(1, 0, 0) }, MinRows: 20, Erasures: db.Erasures, EraseWithin: 1,
-	})
-	p := &project{r, t, db}
+	p := &project{Router: r, t: t, db: db}
+	p.restart(1)
 	p.put(engines.SettingKind, engines.SettingName, engines.Setting{Engine: string(d), MoreThanEvents: 1})
 	return p
+}
+
+// restart starts a new writer of the archive.
+func (p *project) restart(eraseWithin time.Duration) {
+	p.Archive = archive.New(p.Files, stored{p.db, p.Native}, archive.Options{
+		Store: func(context.Context) (string, error) { return "store", nil }, Dir: filepath.Join(p.t.TempDir(), "shop"),
+		Now: func() time.Time { return p.Now().AddDate(1, 0, p.rounds) }, MinRows: 20, Erasures: p.db.Erasures, EraseWithin: eraseWithin,
+	})
 }
 
 func (p *project) apply(entry []byte) {
@@ -61,6 +67,31 @@ func (p *project) put(kind, name string, value any) {
 	b, err := json.Marshal(value)
 	require.NoError(p.t, err)
 	p.apply(engine.PutEntry(kind, name, b))
+}
+
+// send stores an event on a day in May, at a time that no other event has.
+func (p *project) send(day int, name, rest string) {
+	p.sendAt(time.Date(2026, 5, day, 10, 0, int(p.db.AppliedIndex()), 0, time.UTC), name, rest)
+}
+
+func (p *project) sendAt(at time.Time, name, rest string) {
+	n := p.db.AppliedIndex()
+	d := event.NewDecoder(event.DefaultLimits())
+	_, rejected := d.Add(fmt.Appendf(nil, `{"eventId":"e%d","eventName":%q,"timestamp":%q,%s}`, n, name, at.Format(time.RFC3339), rest), "", nil)
+	require.Nil(p.t, rejected)
+	p.apply(engine.EventsEntry(nil, d.Seal(p.Now().UnixMicro()+int64(n)*parser.Second)))
+}
+
+func (p *project) erase(r erasure.Request) {
+	r.ID = fmt.Sprint("r", p.db.AppliedIndex())
+	entry, err := engine.EraseEntry(&r)
+	require.NoError(p.t, err)
+	p.apply(entry)
+}
+
+func (p *project) archive() {
+	p.rounds++
+	require.NoError(p.t, p.Archive.Round(p.t.Context()))
 }
 
 // ask wants the result of the native engine, wherever a query runs.
@@ -107,19 +138,7 @@ func (p *project) numbers(r query.Result) []byte {
 }
 
 func TestAQueryGoesToAnotherEngineOnlyIfItsResultIsTheSame(t *testing.T) {
-	p := newProject(t, sqlgen.DuckDB, time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC))
-	send := func(day int, name, rest string) {
-		n := p.db.AppliedIndex()
-		d := event.NewDecoder(event.DefaultLimits())
-		_, rejected := d.Add(fmt.Appendf(nil, `{"eventId":"e%d","eventName":%q,"timestamp":"2026-05-%02dT10:00:00Z",%s}`, n, name, day, rest), "", nil)
-		require.Nil(t, rejected)
-		p.apply(engine.EventsEntry(nil, d.Seal(p.Now().UnixMicro()+int64(n)*parser.Second)))
-	}
-	erase := func(kind erasure.Kind, user string) {
-		entry, err := engine.EraseEntry(&erasure.Request{ID: user, Kind: kind, User: user})
-		require.NoError(t, err)
-		p.apply(entry)
-	}
+	p := newProject(t, sqlgen.DuckDB, june)
 	goes := func(text string) {
 		t.Helper()
 		stats := p.ask(text, query.Options{})
@@ -131,11 +150,11 @@ func TestAQueryGoesToAnotherEngineOnlyIfItsResultIsTheSame(t *testing.T) {
 		require.Equal(t, "spoor", stats.Engine, text)
 		require.Contains(t, stats.EngineNote, why, text)
 	}
-	send(1, "view", `"anonymousId":"phone","properties":{"tags":["a"],"size":1,"Size":2}`)
-	send(1, "view", `"userId":"bob"`)
-	require.NoError(t, p.Archive.Round(t.Context()))
-	send(1, "view", `"userId":"late"`)
-	send(2, "buy", `"userId":"ada","anonymousId":"phone"`)
+	p.send(1, "view", `"anonymousId":"phone","properties":{"tags":["a"],"size":1,"Size":2}`)
+	p.send(1, "view", `"userId":"bob"`)
+	p.archive()
+	p.sendAt(time.Date(2026, 5, 1, 9, 0, 0, 0, time.UTC), "view", `"userId":"late"`)
+	p.send(2, "buy", `"userId":"ada","anonymousId":"phone"`)
 
 	const funnel = "funnel view -> buy within 7d last 60d"
 	goes(funnel + " by userId")
@@ -143,22 +162,20 @@ func TestAQueryGoesToAnotherEngineOnlyIfItsResultIsTheSame(t *testing.T) {
 	stays(funnel+` where tags = "a"`, "lists")
 	stays(funnel+" where size = 1", "capitals")
 	stays(funnel+" where prize = 1", "does not occur")
-	send(1, "view", `"userId":"late"`)
+	p.sendAt(time.Date(2026, 5, 1, 9, 0, 0, 0, time.UTC), "view", `"userId":"late"`)
 	stays(funnel+" by userId", "same time")
 	stays(funnel+" totals order any", "no SQL")
 
 	p.put(engines.SettingKind, engines.SettingName, engines.Setting{Engine: "duckdb", OlderThanDays: 90, MoreThanEvents: 5})
 	stays(funnel, "")
 	p.put(engines.SettingKind, engines.SettingName, engines.Setting{Engine: "duckdb", OlderThanDays: 30})
-	erase(erasure.Person, "bob")
+	p.erase(erasure.Request{Kind: erasure.Person, User: "bob"})
 	stays(funnel, "deleted")
-	require.NoError(t, p.Archive.Round(t.Context()))
+	p.archive()
 	goes(funnel)
 
 	require.NoError(t, os.RemoveAll(filepath.Join(p.Files.String(), "events", "date=2026-05-02")))
 	stays(funnel, "duckdb failed")
-	erase(erasure.Anonymise, "ada")
-	stays(funnel, "anonymised")
 }
 
 // The archive has the first half of a workload, with lists, long numbers and events at the same time.
@@ -180,7 +197,7 @@ func TestRoutedQueriesMatchTheNativeEngine(t *testing.T) {
 				for i := range w.Batches {
 					workload.Apply(t, p.db, &w.Batches[i])
 					if i == len(w.Batches)/2 {
-						require.NoError(t, p.Archive.Round(t.Context()))
+						p.archive()
 					}
 				}
 				for range 100 {

@@ -275,5 +275,10 @@ func (s *Session) Query(ctx context.Context, q *parser.Query, now time.Time) (qu
 		}
 	}
 	reply.Elapsed = time.Since(began)
-	return Result(t, now, reply)
+	result, err := Result(t, now, reply)
+	if err == nil && s.src.Warning != "" {
+		c := query.CommonOf(result)
+		c.Warnings = append(c.Warnings, s.src.Warning)
+	}
+	return result, err
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,6 +50,12 @@ func Source(ctx context.Context, store objstore.Store, base string) (sqlgen.Sour
 	}
 	if persons != nil {
 		src.Persons = persons.Key
+	}
+	if src.Warning, err = archive.DoubtAboutPersons(ctx, store, days, persons); err != nil {
+		return src, err
+	}
+	for i := range days {
+		src.HasBelongsTo = src.HasBelongsTo || slices.ContainsFunc(days[i].Files, func(f archive.File) bool { return f.HasBelongsTo })
 	}
 	saved, err := cohorts(ctx, store)
 	if err != nil {

@@ -14,6 +14,7 @@ type Event struct {
 	ID         []byte
 	Name       []byte
 	Source     []byte // nil if there is none
+	BelongsTo  []byte // nil if the ids tell the person
 	Time       int64  // microseconds since the Unix epoch
 	ReceivedAt int64
 }
@@ -40,10 +41,11 @@ func (k Keys) Each(in io.ReaderAt, size int64, f func(*Event) error) error {
 			at[c.Name()] = i
 		}
 	}
-	for _, name := range []string{
-		jsonColumn, eventIDColumn, EventColumn, receivedAtColumn, SourceColumn,
-		TimeColumn,
-	} {
+	names := []string{jsonColumn, eventIDColumn, EventColumn, receivedAtColumn, SourceColumn, TimeColumn}
+	if _, ok := at[BelongsToColumn]; ok {
+		names = append(names, BelongsToColumn)
+	}
+	for _, name := range names {
 		if _, ok := at[name]; !ok {
 			return fmt.Errorf("%w: column %s is missing", ErrForeign, name)
 		}
@@ -57,14 +59,12 @@ func (k Keys) Each(in io.ReaderAt, size int64, f func(*Event) error) error {
 			return fmt.Errorf("%w: it has nested columns", ErrForeign)
 		}
 		g := map[string][]parquet.Value{}
-		for _, name := range []string{
-			jsonColumn, eventIDColumn, EventColumn, receivedAtColumn, SourceColumn,
-			TimeColumn,
-		} {
+		for _, name := range names {
 			if g[name], err = values(group.ColumnChunks()[at[name]], int(n)); err != nil {
 				return fmt.Errorf("read column %s of Parquet: %w", name, err)
 			}
 		}
+		persons := g[BelongsToColumn]
 		for i := range int(n) {
 			e := Event{
 				JSON: g[jsonColumn][i].ByteArray(), ID: g[eventIDColumn][i].ByteArray(),
@@ -73,6 +73,9 @@ func (k Keys) Each(in io.ReaderAt, size int64, f func(*Event) error) error {
 			}
 			if s := g[SourceColumn][i]; !s.IsNull() {
 				e.Source = s.ByteArray()
+			}
+			if persons != nil && !persons[i].IsNull() {
+				e.BelongsTo = persons[i].ByteArray()
 			}
 			if err := f(&e); err != nil {
 				return err

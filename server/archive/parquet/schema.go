@@ -4,6 +4,7 @@
 // A file has these columns, sorted by name:
 //
 //	anonymousId  string, optional
+//	belongsTo    string, optional: the person, if the ids do not tell it; not in exports and files of earlier versions
 //	eventId      string
 //	eventName    string
 //	json         string: the original event with its eventId
@@ -47,6 +48,9 @@ const (
 	TimeColumn        = "timestamp"
 	userIDColumn      = "userId"
 )
+
+// BelongsToColumn has event.Row.BelongsTo.
+const BelongsToColumn = "belongsTo"
 
 // typeOf returns the TYPE of a kind of value, or "" if it gets no column.
 func typeOf(k batch.Kind) string {
@@ -99,8 +103,13 @@ type Schema struct {
 	n      int
 }
 
-// NewSchema chooses the columns of a file.
-func NewSchema(paths Paths) *Schema {
+// NewSchema chooses the columns of an export.
+func NewSchema(paths Paths) *Schema { return newSchema(paths) }
+
+// NewArchiveSchema chooses the columns of a file of the archive.
+func NewArchiveSchema(paths Paths) *Schema { return newSchema(paths, BelongsToColumn) }
+
+func newSchema(paths Paths, optionalTexts ...string) *Schema {
 	var chosen []Path
 	for p := range paths {
 		if typeOf(p.Kind) != "" {
@@ -121,6 +130,9 @@ func NewSchema(paths Paths) *Schema {
 		SourceColumn:      parquet.Optional(text()),
 		TimeColumn:        parquet.Encoded(parquet.Timestamp(parquet.Microsecond), &parquet.DeltaBinaryPacked),
 		userIDColumn:      parquet.Optional(text()),
+	}
+	for _, name := range optionalTexts {
+		group[name] = parquet.Optional(text())
 	}
 	s := &Schema{at: map[Path]int{}, fixed: map[string]int{}}
 	for name := range group {

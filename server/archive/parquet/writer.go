@@ -78,6 +78,11 @@ func (w *Writer) Add(row *event.Row) error {
 			may(w.s.fixed[t.name], parquet.ByteArrayValue(t.text))
 		}
 	}
+	if row.BelongsTo != nil {
+		if at, ok := w.s.fixed[BelongsToColumn]; ok {
+			may(at, parquet.ByteArrayValue(row.BelongsTo))
+		}
+	}
 	for i := range row.Leaves {
 		l := &row.Leaves[i]
 		at, ok := w.s.column(l)
