@@ -39,7 +39,7 @@ VERSION := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev
 COMMIT  := $(shell git rev-parse --short=12 HEAD 2>/dev/null)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
-.PHONY: help build install run demo cluster scale-demo test sdk sdk-go sdk-js clients web test-web test-firefox screenshots s3 kafka duckdb engines lint docs fuzz bench profile bench-peers plots golden reliability trials trials-quick trials-long year sizes soak release test-release module fmt clean FORCE
+.PHONY: help build install run demo cluster scale-demo test sdk sdk-go sdk-js clients web test-web test-firefox screenshots s3 kafka duckdb engines trino lint docs fuzz bench profile bench-peers plots golden reliability trials trials-quick trials-long year sizes soak release test-release module fmt clean FORCE
 
 help: ## Show this list
 	@echo "Usage: make TARGET. Targets:"
@@ -144,6 +144,10 @@ engines: duckdb ## Compare DuckDB, ClickHouse, Spark and dbt over an archive of 
 	@[ -d '$(ENGINES)/pyiceberg' ] || $(PIP) 'pyiceberg[pyarrow]==0.12.0'
 	@SPOOR_ENGINES_DIR='$(ENGINES)' SPOOR_ORACLE_WORLDS=$(or $(WORLDS),10) $(GO) test -count=1 -timeout 60m -v ./server/archive/engines
 	@cd bench/engines; $(GO) vet ./...; EVENTS=$(EVENTS) SPOOR_ENGINES_DIR='$(ENGINES)' $(GO) test -count=1 -timeout 30m -v ./...
+
+trino: build duckdb ## Compare Trino, which reads the archive through Spoor's catalog, with Spoor; needs TRINO_HOME, an unpacked trino-server, and its Java
+	@[ -d '$(ENGINES)/trino' ] || $(PIP) trino==0.340.0
+	@SPOOR_ENGINES_DIR='$(ENGINES)' SPOOR_ORACLE_WORLDS=$(or $(WORLDS),10) deploy/with-trino.sh $(GO) test -count=1 -timeout 60m -v -run 'Engines(Match|Read)/trino' ./server/archive/engines
 
 # npm packages for the dashboard; installed again when their list changes.
 web/node_modules/.package-lock.json: web/package.json web/package-lock.json

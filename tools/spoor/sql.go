@@ -82,7 +82,8 @@ func translate(env *environment, text string) error {
 
 // EngineFlags are the flags for asking another engine, which reads the Parquet archive.
 type EngineFlags struct {
-	Engine       string `help:"Run the query on this engine, over a Parquet archive: duckdb, clickhouse or spark. Needs --archive and no server." enum:",duckdb,clickhouse,spark" default:""`
+	Engine       string `help:"Run the query on this engine, over a Parquet archive: duckdb, clickhouse, spark or trino. Needs --archive and no server." enum:",duckdb,clickhouse,spark,trino" default:""`
+	Trino        string `help:"For --engine trino: its URL, followed by the catalog that has the archive, such as http://trino:8080/lake. A password comes from the variable TRINO_PASSWORD." placeholder:"URL"`
 	SQL          string `help:"Print the query as SQL for this engine, instead of running it: duckdb, clickhouse, spark or trino. Needs --archive and no server." enum:",duckdb,clickhouse,spark,trino" default:"" name:"sql"`
 	Archive      string `help:"The archive: a directory, or s3://BUCKET/PREFIX." placeholder:"PLACE"`
 	archivePlace `embed:"" prefix:"archive-"`
@@ -130,6 +131,17 @@ func (f *EngineFlags) Print(ctx context.Context, out io.Writer, text string) err
 	return err
 }
 
+// start starts the engine, or connects to it.
+func (f *EngineFlags) start(ctx context.Context, d sqlgen.Dialect) (*engines.Session, error) {
+	if d != sqlgen.Trino {
+		return engines.Start(ctx, d)
+	}
+	if f.Trino == "" {
+		return nil, usageError{errors.New("--engine trino needs --trino, such as http://trino.example.com:8080/lake")}
+	}
+	return engines.ConnectTrino(ctx, f.Trino)
+}
+
 // Ask runs a query on the engine.
 func (f *EngineFlags) Ask(ctx context.Context, text string) (json.RawMessage, error) {
 	q, err := parser.Parse(text)
@@ -141,7 +153,7 @@ func (f *EngineFlags) Ask(ctx context.Context, text string) (json.RawMessage, er
 	if err != nil {
 		return nil, err
 	}
-	session, err := engines.Start(ctx, d)
+	session, err := f.start(ctx, d)
 	if err != nil {
 		return nil, err
 	}

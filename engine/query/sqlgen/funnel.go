@@ -130,6 +130,8 @@ func (f *funnel) check() {
 	switch {
 	case f.Totals && f.Order == parser.OrderAny:
 		panic(refuse("`totals` with `order any`"))
+	case f.Totals && f.d == Trino:
+		panic(refuse("`totals`, because the recursion of Trino ends after 10 conversions of a person"))
 	case f.HasAll() && (f.Order != parser.OrderOrdered || f.Totals || len(f.Excluding)+len(f.Gaps)+len(f.Holding) > 0 || f.Per.Kind == parser.PerField):
 		panic(refuse("steps such as `(a and b)` with `order`, `totals`, `excluding`, `each within`, `holding` or `per` a field"))
 	case f.Order == parser.OrderStrict && (len(f.Holding) > 0 || f.Per.Kind == parser.PerField):

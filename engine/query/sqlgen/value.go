@@ -261,17 +261,21 @@ func (w *writer) partOfURL(part parser.Func, url string) string {
 		host  = `^[A-Za-z][A-Za-z0-9+.-]*://(?:[^/?#@]*@)?([^/?#:]*)`
 		path  = `^(?:[A-Za-z][A-Za-z0-9+.-]*://(?:[^/?#@]*@)?[^/?#:]*(?::[0-9]*)?)?([^?#]*)`
 		isURL = `^([A-Za-z][A-Za-z0-9+.-]*://|/)`
+
+		badEscape = `%([^0-9A-Fa-f]|.[^0-9A-Fa-f]|.?$)` // some engines leave it as it is
 	)
 	if part == parser.FuncHost {
 		return fmt.Sprintf(w.lower, fmt.Sprintf(w.group, url, w.d.quoted(host)))
 	}
-	steps := "trim(BOTH '/' FROM " + fmt.Sprintf(w.decoded, "coalesce("+fmt.Sprintf(w.group, url, w.d.quoted(path))+", '')") + ")"
+	encoded := "coalesce(" + fmt.Sprintf(w.group, url, w.d.quoted(path)) + ", '')"
+	steps := "trim(BOTH '/' FROM " + fmt.Sprintf(w.decoded, encoded) + ")"
 	if part == parser.FuncRoute {
 		is := func(pattern string) string { return fmt.Sprintf(w.matches, "s", w.d.quoted(pattern)) }
 		isID := is("^-*[0-9][0-9-]*$") + " OR " + is("^[0-9a-fA-F-]*[0-9][0-9a-fA-F-]*$") + " AND length(replace(s, '-', '')) >= 8"
 		steps = fmt.Sprintf(w.eachPart, steps, "CASE WHEN "+isID+" THEN '*' ELSE s END")
 	}
-	return when(fmt.Sprintf(w.matches, url, w.d.quoted(isURL)), "'/' || "+steps)
+	isValid := both(fmt.Sprintf(w.matches, url, w.d.quoted(isURL)), "NOT "+fmt.Sprintf(w.matches, encoded, w.d.quoted(badEscape)))
+	return when(isValid, "'/' || "+steps)
 }
 
 // day returns the number of a day since 1970. Some engines round quotients towards 0, so times before are moved.

@@ -1,7 +1,7 @@
 """Runs the SQL that spoor generates.
 
-The first line of standard input names the engine. Each following line is a request in JSON: {"sql": "SELECT ..."}, or
-{"views": {"name": ["file.parquet"]}} for engines that need names for files. Each line of output answers one.
+The first line of standard input names the engine, and its URL if it is a server. Each following line is a request in JSON:
+{"sql": "SELECT ..."}, or {"views": {"name": ["file.parquet"]}} for engines that need names for files. Each line of output answers one.
 """
 import datetime
 import decimal
@@ -52,9 +52,27 @@ def spark():
     return lambda sql: [tuple(row) for row in session.sql(sql).collect()], views
 
 
+def trino(address):
+    import urllib.parse
+    import trino
+    url = urllib.parse.urlsplit(address)
+    user = urllib.parse.unquote(url.username or "spoor")
+    password = os.environ.get("TRINO_PASSWORD")
+    connection = trino.dbapi.connect(
+        host=url.hostname, port=url.port or (443 if url.scheme == "https" else 80), http_scheme=url.scheme,
+        catalog=url.path.strip("/"), user=user, auth=trino.auth.BasicAuthentication(user, password) if password else None,
+        source="spoor",
+    )
+    def run(sql):
+        with connection.cursor() as cursor:
+            return cursor.execute(sql).fetchall()
+    return run, None
+
+
 answers = os.fdopen(os.dup(1), "w")
 os.dup2(2, 1)  # engines print progress and logs
-run, views = {"duckdb": duckdb, "clickhouse": clickhouse, "spark": spark}[sys.stdin.readline().strip()]()
+engine, *arguments = sys.stdin.readline().split()
+run, views = {"duckdb": duckdb, "clickhouse": clickhouse, "spark": spark, "trino": trino}[engine](*arguments)
 for line in sys.stdin:
     request = json.loads(line)
     try:

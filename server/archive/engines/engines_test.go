@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -78,8 +79,56 @@ func simplified(w *workload.Workload) {
 	}
 }
 
+// archiveDir returns an empty directory for an archive that an engine can read.
+func archiveDir(t *testing.T, d sqlgen.Dialect) string {
+	if d != sqlgen.Trino {
+		return t.TempDir()
+	}
+	dir := os.Getenv("SPOOR_TRINO_ARCHIVE") // which its catalog serves; see deploy/with-trino.sh
+	entries, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	for _, entry := range entries {
+		if entry.Name() != "owner.json" {
+			require.NoError(t, os.RemoveAll(filepath.Join(dir, entry.Name())))
+		}
+	}
+	return dir
+}
+
+// backdate moves the snapshots of the tables of an archive into the past. The clocks of these tests are in the future, which
+// Trino does not accept.
+func backdate(t *testing.T, dir string) {
+	times := regexp.MustCompile(`("timestamp-ms"|"last-updated-ms"):[0-9]+`)
+	files, err := filepath.Glob(filepath.Join(dir, "*", "metadata", "*.json"))
+	require.NoError(t, err)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(file, times.ReplaceAll(text, []byte("$1:1000")), 0o600))
+	}
+}
+
+// start starts an engine, or skips the test if there is none.
+func start(t *testing.T, d sqlgen.Dialect) *engines.Session {
+	var s *engines.Session
+	var err error
+	switch address := os.Getenv("SPOOR_TRINO_URL"); {
+	case d != sqlgen.Trino:
+		if s, err = engines.Start(context.Background(), d); err != nil {
+			t.Skip(err)
+		}
+	case address == "":
+		t.Skip("no Trino is running; make trino starts one")
+	default:
+		s, err = engines.ConnectTrino(context.Background(), address)
+		require.NoError(t, err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	return s
+}
+
 // archived writes a workload into an archive.
-func archived(t *testing.T, w *workload.Workload) sqlgen.Source {
+func archived(t *testing.T, w *workload.Workload, dir string) sqlgen.Source {
 	db, err := engine.Open(filepath.Join(t.TempDir(), "store"), engine.Options{ManualCompaction: true, MemoryBytes: 32 << 20})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = db.Close() })
@@ -87,7 +136,6 @@ func archived(t *testing.T, w *workload.Workload) sqlgen.Source {
 		workload.Apply(t, db, &w.Batches[i])
 	}
 	late := time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC)
-	dir := t.TempDir()
 	store, err := objstore.Open(dir, objstore.Options{})
 	require.NoError(t, err)
 	a := archive.New(store, stored{db, query.New(db, query.Limits{}, func() time.Time { return late })}, archive.Options{
@@ -95,6 +143,7 @@ func archived(t *testing.T, w *workload.Workload) sqlgen.Source {
 		Now: func() time.Time { return late }, MinRows: 20,
 	})
 	require.NoError(t, a.Round(context.Background()))
+	backdate(t, dir)
 	src, err := engines.Source(context.Background(), store, dir+"/")
 	require.NoError(t, err)
 	src.Cohort = func(name string) string { return workload.Cohorts[name] }
@@ -122,11 +171,7 @@ func TestMain(m *testing.M) {
 func TestEnginesMatchTheOracle(t *testing.T) {
 	for _, d := range sqlgen.Dialects {
 		t.Run(string(d), func(t *testing.T) {
-			s, err := engines.Start(context.Background(), d)
-			if err != nil {
-				t.Skip(err)
-			}
-			defer s.Close()
+			s := start(t, d)
 			worlds, queries := number("SPOOR_ORACLE_WORLDS", 0), 60
 			switch {
 			case worlds > 0:
@@ -135,12 +180,12 @@ func TestEnginesMatchTheOracle(t *testing.T) {
 			default: // takes up to a second for each query
 				worlds, queries = 1, 10
 			}
-			compare(t, s, worlds, queries)
+			compare(t, d, s, worlds, queries)
 		})
 	}
 }
 
-func compare(t *testing.T, s *engines.Session, worlds, queries int) {
+func compare(t *testing.T, dialect sqlgen.Dialect, s *engines.Session, worlds, queries int) {
 	first := number("SPOOR_ORACLE_SEED", 0)
 	refused, asked, failures := map[string]int{}, 0, 0
 	for seed := first; seed < first+worlds; seed++ {
@@ -148,7 +193,7 @@ func compare(t *testing.T, s *engines.Session, worlds, queries int) {
 		w := workload.Random(r, workload.Size{Persons: 1 + r.Intn(8), Events: 1 + r.Intn(150)})
 		simplified(w)
 		model := w.Store()
-		src := archived(t, w)
+		src := archived(t, w, archiveDir(t, dialect))
 		if seed%3 == 2 { // as if there were more fields than columns
 			src.IsWide = true
 			maps.DeleteFunc(src.Columns, func(name string, _ bool) bool { return strings.Contains(name, "/") && r.Intn(2) == 0 })
@@ -235,14 +280,46 @@ func difference(t *testing.T, want *oracle.Result, got query.Result) string {
 	return oracle.Diff(a, b)
 }
 
-// No Trino server runs here, but its grammar is known to sqlglot.
+// Random workloads have no such texts.
+func TestAllEnginesReadTimesAndURLsInTexts(t *testing.T) {
+	for _, d := range sqlgen.Dialects {
+		t.Run(string(d), func(t *testing.T) {
+			if d != sqlgen.DuckDB && number("SPOOR_ORACLE_WORLDS", 0) == 0 {
+				t.Skip("make engines runs it")
+			}
+			s := start(t, d)
+			p := newProject(t, d, june)
+			p.send(1, "view", `"userId":"ada","properties":{"url":"/sale/50%off","at":"2026-05-01T23:00:00.123456Z"}`)
+			p.send(1, "view", `"userId":"ada","properties":{"url":"/caf%C3%A9?q=50%","at":"2026-05-01 23:30"}`)
+			p.send(1, "view", `"userId":"ada","properties":{"url":"/100%","at":"2026-05-02"}`)
+			p.archive()
+			backdate(t, p.Files.String())
+			p.askArchive(s,
+				"trend count of view by path(url) last 60d",
+				"trend count of view by day(properties.at) last 60d",
+				`trend count of view where properties.at > "2026-05-01T23:00:00.123400Z" last 60d`,
+			)
+		})
+	}
+}
+
+func TestTheURLOfTrinoNamesACatalog(t *testing.T) {
+	for address, problem := range map[string]string{
+		"trino:8080/lake": "must end with the catalog", "http://trino:8080/": "must end with the catalog", "https://me:secret@trino/lake": "TRINO_PASSWORD",
+	} {
+		_, err := engines.ConnectTrino(t.Context(), address)
+		require.ErrorContains(t, err, problem)
+	}
+}
+
+// Trino is too large for every test run, but sqlglot knows its grammar.
 func TestSQLForTrinoParses(t *testing.T) {
 	if err := exec.Command("python3", "-c", "import sqlglot").Run(); err != nil {
 		t.Skip("sqlglot is not installed: pip install sqlglot")
 	}
 	r := rand.New(rand.NewSource(1))
 	w := workload.Random(r, workload.Size{Persons: 5, Events: 100})
-	src := engines.Tables(archived(t, w))
+	src := engines.Tables(archived(t, w, t.TempDir()))
 	statements := []string{}
 	for range 300 {
 		q, err := parser.Parse(workload.Query(r, w))

@@ -50,13 +50,6 @@ func (p *project) askArchive(s *engines.Session, texts ...string) {
 	}
 }
 
-func (p *project) start(d sqlgen.Dialect) *engines.Session {
-	s, err := engines.Start(p.t.Context(), d)
-	require.NoError(p.t, err)
-	p.t.Cleanup(func() { _ = s.Close() })
-	return s
-}
-
 func TestEnginesKnowWhoWasAnonymisedOrUnlinked(t *testing.T) {
 	for name, requests := range map[string][]erasure.Request{
 		"anonymised":  {{Kind: erasure.Anonymise, User: "ada"}, {Kind: erasure.Anonymise, User: "bob"}},
@@ -75,12 +68,34 @@ func TestEnginesKnowWhoWasAnonymisedOrUnlinked(t *testing.T) {
 				p.erase(r)
 			}
 			p.archive()
-			p.askArchive(p.start(sqlgen.DuckDB), questionsAboutPeople...)
+			p.askArchive(start(t, sqlgen.DuckDB), questionsAboutPeople...)
 
 			p.send(3, "buy", `"userId":"ada","anonymousId":"phone"`)
 			p.send(3, "buy", `"userId":"eve","anonymousId":"tablet"`)
 			stats := p.ask("funnel view -> buy within 30d last 60d", query.Options{})
 			require.Equal(t, "duckdb", stats.Engine, stats.EngineNote)
+		})
+	}
+}
+
+func TestAllEnginesReadWhomAnEventBelongsTo(t *testing.T) {
+	if number("SPOOR_ORACLE_WORLDS", 0) == 0 {
+		t.Skip("starts each engine; make engines runs it")
+	}
+	for _, d := range sqlgen.Dialects {
+		t.Run(string(d), func(t *testing.T) {
+			s := start(t, d)
+			p := newProject(t, d, june)
+			p.send(1, "view", `"userId":"bob"`)
+			p.send(1, "view", `"userId":"kiosk","anonymousId":"phone"`)
+			p.send(1, "view", `"userId":"kiosk","anonymousId":"tablet"`)
+			p.erase(erasure.Request{Kind: erasure.Unlink, User: "kiosk"})
+			p.erase(erasure.Request{Kind: erasure.Anonymise, User: "bob"})
+			p.archive()
+			p.send(2, "buy", `"userId":"ada","anonymousId":"phone"`)
+			p.archive()
+			backdate(t, p.Files.String())
+			p.askArchive(s, questionsAboutPeople...)
 		})
 	}
 }
@@ -132,7 +147,7 @@ func TestEnginesFindThePersonAfterAnyRequests(t *testing.T) {
 			r := rand.New(rand.NewSource(int64(seed)))
 			pick := func(of ...string) string { return of[r.Intn(len(of))] }
 			p := newProject(t, sqlgen.DuckDB, june)
-			s := p.start(sqlgen.DuckDB)
+			s := start(t, sqlgen.DuckDB)
 			for range 6 {
 				for range 25 {
 					user, device := pick("ada", "bob", "kiosk"), pick("phone", "tablet", "laptop", "ada")

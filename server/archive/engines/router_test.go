@@ -43,7 +43,7 @@ func newProject(t *testing.T, d sqlgen.Dialect, now time.Time) *project {
 	t.Cleanup(func() { _ = db.Close() })
 	r := &engines.Router{Store: db, Dir: filepath.Join(t.TempDir(), "engine"), Now: func() time.Time { return now }, Logger: slog.New(slog.DiscardHandler)}
 	r.Native = query.New(db, query.Limits{}, r.Now)
-	r.Files, err = objstore.Open(t.TempDir(), objstore.Options{})
+	r.Files, err = objstore.Open(archiveDir(t, d), objstore.Options{})
 	require.NoError(t, err)
 	p := &project{Router: r, t: t, db: db}
 	p.restart(1)

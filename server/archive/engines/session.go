@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os/exec"
 	"strings"
 	"time"
@@ -30,6 +31,7 @@ var programs = map[sqlgen.Dialect]struct {
 	sqlgen.DuckDB:     {"duckdb", []string{"duckdb", "-json"}},
 	sqlgen.ClickHouse: {"chdb", []string{"clickhouse", "local", "--output-format", "JSONCompactEachRow"}},
 	sqlgen.Spark:      {"pyspark", nil},
+	sqlgen.Trino:      {"trino", nil}, // only the client
 }
 
 // Session is a running engine. It is used by one goroutine.
@@ -83,7 +85,21 @@ func CheckInstalled(ctx context.Context, d sqlgen.Dialect) error {
 // Start starts an engine in a process of its own.
 func Start(ctx context.Context, d sqlgen.Dialect) (*Session, error) { return start(ctx, d, "") }
 
-func start(ctx context.Context, d sqlgen.Dialect, dir string) (*Session, error) {
+// ConnectTrino connects to a running Trino, which must have the archive's tables in the schema spoor of a catalog. address is
+// http[s]://[USER@]HOST[:PORT]/CATALOG. A password comes from $TRINO_PASSWORD.
+func ConnectTrino(ctx context.Context, address string) (*Session, error) {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") == "" {
+		return nil, errors.New("the URL of Trino must end with the catalog that has the archive, as in http://trino.example.com:8080/lake")
+	}
+	if _, hasPassword := u.User.Password(); hasPassword {
+		return nil, errors.New("the URL of Trino has a password; put it into $TRINO_PASSWORD instead")
+	}
+	u.RawQuery = ""
+	return start(ctx, sqlgen.Trino, "", u.String())
+}
+
+func start(ctx context.Context, d sqlgen.Dialect, dir string, arguments ...string) (*Session, error) {
 	command, err := find(ctx, d)
 	if err != nil {
 		return nil, err
@@ -106,7 +122,7 @@ func start(ctx context.Context, d sqlgen.Dialect, dir string) (*Session, error) 
 	if err := s.driver.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", d, err)
 	}
-	if _, err := fmt.Fprintln(s.in, d); err != nil {
+	if _, err := fmt.Fprintln(s.in, d, strings.Join(arguments, " ")); err != nil {
 		return nil, fmt.Errorf("start %s: %w", d, err)
 	}
 	return s, nil
@@ -239,11 +255,15 @@ func Tables(src sqlgen.Source) sqlgen.Source {
 func (s *Session) Use(src sqlgen.Source) error {
 	s.src = src
 	s.src.SortsJoins = s.dialect == sqlgen.DuckDB
-	if s.dialect != sqlgen.Spark {
+	if s.dialect != sqlgen.Spark && s.dialect != sqlgen.Trino {
 		return nil
 	}
 	if len(src.Files) == 0 {
 		return errors.New("the archive has no events yet")
+	}
+	if s.dialect == sqlgen.Trino {
+		s.src = Tables(s.src)
+		return nil
 	}
 	s.src.EventsTable = "spoor_events" // Spark reads files through views
 	views := map[string][]string{}
