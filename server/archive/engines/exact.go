@@ -47,11 +47,7 @@ func (j *job) checkExact(needs *sqlgen.Needs) error {
 }
 
 // checkTies declines a query that depends on the order of events at the same time, if there are such events.
-func (j *job) checkTies(ctx context.Context, s *Session) error {
-	t, err := sqlgen.Generate(j.q, j.dialect, j.src, j.now)
-	if err != nil {
-		return err
-	}
+func checkTies(ctx context.Context, s *Session, t *sqlgen.Translation) error {
 	sql := t.Ties()
 	if sql == "" {
 		return nil

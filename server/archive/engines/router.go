@@ -213,10 +213,14 @@ func (r *Router) ask(ctx context.Context, j *job) (result query.Result, err erro
 	if err := session.Use(j.src); err != nil {
 		return nil, err
 	}
-	if err := j.checkTies(ctx, session); err != nil {
+	t, err := sqlgen.Generate(j.q, j.dialect, session.src, j.now) // the first translation has decided which files and columns there are
+	if err != nil {
 		return nil, err
 	}
-	if result, err = session.Query(ctx, j.q, j.now); err != nil {
+	if err := checkTies(ctx, session, t); err != nil {
+		return nil, err
+	}
+	if result, err = session.run(ctx, t, j.now); err != nil {
 		return nil, err
 	}
 	query.CommonOf(result).AsOf, err = r.Native.AsOf(ctx, j.view, j.q)

@@ -1,13 +1,16 @@
 package engines_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -201,10 +204,13 @@ func TestRoutedQueriesMatchTheNativeEngine(t *testing.T) {
 					}
 				}
 				for range 100 {
-					answers[p.ask(workload.Query(r, w), query.Options{}).Engine]++
+					stats := p.ask(workload.Query(r, w), query.Options{})
+					answers[cmp.Or(stats.EngineNote, stats.Engine)]++
 				}
 			}
-			t.Log(answers)
+			for _, answer := range slices.Sorted(maps.Keys(answers)) {
+				t.Logf("%4d %s", answers[answer], answer)
+			}
 			require.Positive(t, answers[string(d)])
 		})
 	}

@@ -284,6 +284,11 @@ func (s *Session) Query(ctx context.Context, q *parser.Query, now time.Time) (qu
 	if err != nil {
 		return nil, err
 	}
+	return s.run(ctx, t, now)
+}
+
+// run runs a translation for the source of the session.
+func (s *Session) run(ctx context.Context, t *sqlgen.Translation, now time.Time) (_ query.Result, err error) {
 	began := time.Now()
 	reply := Reply{Engine: s.dialect, Through: s.src.Through}
 	if reply.Rows, err = s.rows(ctx, t.SQL); err != nil {
