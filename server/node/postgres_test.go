@@ -62,6 +62,9 @@ func TestClientsOfPostgreSQLReadEvents(t *testing.T) {
 			5, time.Date(2026, 5, 2, 0, 0, 0, 0, time.UTC), "it's", 10))
 		require.Equal(t, []string{"3 bob", "L ann"}, lines(t, conn, "select size, person from events where size is not null order by size"), "a property with numbers and texts is a text")
 
+		require.Equal(t, []string{"it's"}, lines(t, conn, "select properties #>> array['note']::text[] from events where price = 20"))
+		require.Equal(t, []string{"y <nil> 2"}, lines(t, conn, `select j #>> '{a,b,-1}', j #>> '{a,c,d}', json_extract_path_text(j, 'a', 'c') from (select '{"a":{"b":["x","y"],"c":2}}'::json as j) as t`))
+
 		require.Equal(t, []string{"COSTS $2"}, lines(t, conn, "select upper('costs $2')"))
 		_, err = conn.Exec(t.Context(), "select "+strings.Repeat("quote_ident(", 20)+"'a'"+strings.Repeat(")", 20))
 		require.ErrorContains(t, err, "too complex")

@@ -436,9 +436,11 @@ func (t *translator) binary(operator string, a, b expr, isBinary bool) expr {
 		return expr{text: "(" + t.as(a, Text).text + " " + not + "regexp (" + pattern + "))", typ: Bool}
 	case "||":
 		return expr{text: "(" + t.asText(t.as(a, Text)).text + " || " + t.asText(t.as(b, Text)).text + ")", typ: Text}
-	case "->", "->>", "#>>":
+	case "#>>":
+		return expr{text: "json_text_at(" + a.text + ", " + t.as(b, TextArray).text + ")", typ: Text}
+	case "->", "->>":
 		typ := JSON
-		text := "(" + a.text + " " + strings.Replace(operator, "#>>", "->>", 1) + " " + t.as(b, Text).text + ")"
+		text := "(" + a.text + " " + operator + " " + t.as(b, Text).text + ")"
 		if operator != "->" {
 			typ = Text
 			text = "cast(" + text + " as text)"

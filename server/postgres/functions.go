@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/jeroenrinzema/psql-wire/codes"
 	sqlite3 "github.com/ncruces/go-sqlite3"
 )
@@ -31,6 +32,9 @@ type function struct {
 const same = Type(255)
 
 func call(name string, typ Type, args ...Type) function { return function{name + "($*)", typ, args} }
+
+// pathText passes its keys as a list, without the JSON before them.
+var pathText = function{"json_text_at($1, json_remove(json_array($*), '$[0]'))", Text, []Type{JSON, Text}}
 
 var functions = map[string]function{
 	// Aggregates.
@@ -60,7 +64,7 @@ var functions = map[string]function{
 	"string_to_array": call("string_to_array", TextArray, Text), "parse_ident": {"string_to_array($1, '.')", TextArray, []Type{Text}}, "format": call("format_text", Text, Text),
 	"cardinality": {"json_array_length($1)", Int, []Type{TextArray}}, "array_position": {"(select key + 1 from json_each($1) where value = $2 limit 1)", Int, []Type{TextArray, Text}},
 	"array_upper": {"json_array_length($1)", Int, []Type{TextArray}}, "array_lower": {"1", Int, []Type{TextArray}},
-	"to_json": {"$1", JSON, nil}, "to_jsonb": {"$1", JSON, nil}, "json_build_object": call("json_object", JSON, Text), "jsonb_build_object": call("json_object", JSON, Text), "json_extract_path_text": {"cast($1 ->> $2 as text)", Text, []Type{JSON, Text}}, "jsonb_extract_path_text": {"cast($1 ->> $2 as text)", Text, []Type{JSON, Text}},
+	"to_json": {"$1", JSON, nil}, "to_jsonb": {"$1", JSON, nil}, "json_build_object": call("json_object", JSON, Text), "jsonb_build_object": call("json_object", JSON, Text), "json_extract_path_text": pathText, "jsonb_extract_path_text": pathText,
 
 	// Numbers.
 	"abs": call("abs", same, Float), "ceil": call("ceil", Float, Float), "ceiling": call("ceil", Float, Float), "floor": call("floor", Float, Float), "round": call("round_to", Float, Float, Int),
@@ -332,6 +336,7 @@ func addFunctions(db *sqlite3.Conn) error {
 		}))
 	}
 	errs = append(errs, db.Exec("PRAGMA case_sensitive_like = on"))
+	add("json_text_at", 2, func(args []sqlite3.Value) (any, error) { return textAt(args[0].RawText(), args[1].RawText()) })
 	add("lower", 1, func(a []sqlite3.Value) (any, error) { return strings.ToLower(a[0].Text()), nil })
 	add("upper", 1, func(a []sqlite3.Value) (any, error) { return strings.ToUpper(a[0].Text()), nil })
 	add("md5", 1, func(a []sqlite3.Value) (any, error) {
@@ -656,4 +661,34 @@ next:
 		pattern = pattern[size:]
 	}
 	return out.String()
+}
+
+// textAt returns the value at a path in a JSON document as text, or nil. path is a JSON list of keys, and of positions in lists.
+func textAt(document jsontext.Value, path []byte) (any, error) {
+	var keys []string
+	if err := json.Unmarshal(path, &keys); err != nil {
+		return nil, errors.New("a path in JSON must be a list of texts, such as '{item,name}'")
+	}
+	for _, key := range keys {
+		var members map[string]jsontext.Value
+		if json.Unmarshal(document, &members) == nil {
+			document = members[key]
+			continue
+		}
+		var items []jsontext.Value
+		at, err := strconv.Atoi(key)
+		if err != nil || json.Unmarshal(document, &items) != nil || at >= len(items) || at < -len(items) {
+			return nil, nil
+		}
+		document = items[(at+len(items))%len(items)] // negative positions count from the end
+	}
+	switch document.Kind() {
+	case 0, 'n':
+		return nil, nil
+	case '"':
+		var text string
+		err := json.Unmarshal(document, &text)
+		return text, err
+	}
+	return string(document), nil
 }

@@ -69,4 +69,22 @@ select array_agg(event order by event) as list, array_length(array_agg(event), 1
 select min(event), max(event), min(timestamp), max(timestamp::date) from events;
 select left('abcdef', -2) as l, right('abcdef', -2) as r, left('ab', 5) as all, substring('abcdef' from -1 for 4) as before, substr('abcdef', 3) as rest, right('abc', 0) as none, substring('äöü', 2, 1) as rune;
 select round(1234.5, -2) as hundreds, round(2.675, 2) as cents, round(-2.5) as half, round(0.125::numeric, 2) as eighth;
-select count(productId) > 0 as folded from (select "productId" as productId from events) as x
+select count(productId) > 0 as folded from (select "productId" as productId from events) as x;
+select floor(extract(epoch from "timestamp")/86400)*86400 AS "time", event AS metric, count(*) FROM events WHERE "timestamp" BETWEEN '2020-01-01T05:01:17.123Z' AND '2036-01-01T05:06:17.9Z' GROUP BY 1,2 ORDER BY 1,2;
+select floor(extract(epoch from "timestamp")/0.5)*0.5 AS "time", count(*) FROM events WHERE "timestamp" >= '2020-01-01T05:01:17Z' GROUP BY 1 ORDER BY 1 LIMIT 50;
+select extract(epoch from "timestamp") as "time", price FROM events WHERE price IS NOT NULL AND event IN ('add_to_cart','purchase_completed') ORDER BY 1, 2 LIMIT 50;
+select floor((extract(epoch from started_at))/3600)*3600 AS "time", avg(duration) FROM sessions WHERE extract(epoch from started_at) >= 1494410783 AND extract(epoch from started_at) <= 2494497183 GROUP BY 1 ORDER BY 1;
+select current_setting('server_version_num')::int/100 > 900 as version;
+select count(*) from (select extversion FROM pg_extension WHERE extname = 'timescaledb') as x;
+select distinct event AS __text, event AS __value FROM public.events ORDER BY 1;
+select CAST("public"."events"."timestamp" AS date) AS "timestamp", COUNT(*) AS "count" FROM "public"."events" GROUP BY CAST("public"."events"."timestamp" AS date) ORDER BY CAST("public"."events"."timestamp" AS date) ASC;
+select (DATE_TRUNC('week', ("public"."events"."timestamp" + INTERVAL '1 day')) + INTERVAL '-1 day') AS "timestamp", count(distinct "public"."events"."person") AS "count" FROM "public"."events" GROUP BY (DATE_TRUNC('week', ("public"."events"."timestamp" + INTERVAL '1 day')) + INTERVAL '-1 day') ORDER BY (DATE_TRUNC('week', ("public"."events"."timestamp" + INTERVAL '1 day')) + INTERVAL '-1 day') ASC;
+select DATE_TRUNC('quarter', "public"."events"."timestamp") AS "timestamp", SUM("public"."events"."price") AS "sum" FROM "public"."events" WHERE ("public"."events"."timestamp" >= CAST((NOW() + INTERVAL '-3000 day') AS date)) AND ("public"."events"."timestamp" < DATE_TRUNC('month', (NOW() + INTERVAL '1 month'))) GROUP BY DATE_TRUNC('quarter', "public"."events"."timestamp") ORDER BY 1;
+select COALESCE(NULLIF((((CAST(extract(dow from "public"."events"."timestamp") AS integer) + 1) + 6) % 7), 0), 7) AS "timestamp", COUNT(*) AS "count" FROM "public"."events" GROUP BY 1 ORDER BY 1;
+select ((FLOOR((("public"."events"."price" - 0.0) / 12.5)) * 12.5) + 0.0) AS "price", COUNT(*) AS "count" FROM "public"."events" GROUP BY ((FLOOR((("public"."events"."price" - 0.0) / 12.5)) * 12.5) + 0.0) ORDER BY ((FLOOR((("public"."events"."price" - 0.0) / 12.5)) * 12.5) + 0.0) ASC;
+select "source"."substring1" AS "substring1", count(*) FROM (SELECT SUBSTRING("public"."events"."event", 1, 1234) AS "substring1" FROM "public"."events") AS "source" WHERE LOWER("source"."substring1") LIKE '%cart%' GROUP BY "source"."substring1" ORDER BY 1 LIMIT 10000;
+select ("public"."events"."properties" #>> array['category']::text[])::text AS "properties → category", COUNT(*) AS "count" FROM "public"."events" GROUP BY "properties → category" ORDER BY "properties → category" ASC;
+select CAST(SUM(CASE WHEN "public"."events"."price" > 50 THEN 1 ELSE 0.0 END) AS DOUBLE PRECISION) / NULLIF(CAST(COUNT(*) AS DOUBLE PRECISION), 0.0) AS "share", STDDEV_POP("public"."events"."price") AS "stddev" FROM "public"."events";
+select count(*) FROM "public"."events" WHERE "public"."events"."timestamp" >= timestamp with time zone '2020-01-01 00:00:00.000Z' AND "public"."events"."timestamp" < timestamp with time zone '2036-01-01 00:00:00.000+01:00';
+select count(*) from (SELECT TRUE AS "_" FROM "public"."events" WHERE 1 <> 1 LIMIT 0) as x;
+select '{"a":{"b":["x",{"c":true},null,1.5]}}'::jsonb #>> '{a,b,0}' as first, '{"a":{"b":["x",{"c":true}]}}'::jsonb #>> '{a,b,-1,c}' as last, '{"a":1}'::jsonb #>> '{a,b}' as none, jsonb_extract_path_text('{"a":{"b":"x"}}'::jsonb, 'a', 'b') as nested
