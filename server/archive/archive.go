@@ -122,7 +122,7 @@ type Archive struct {
 	erasedAt     time.Time // and when it was first seen
 	swept        time.Time
 	tablesAt     time.Time // when the derived tables were up to date
-	encrypting   bool      // whether a day was encrypted in this round; others wait for the next one
+	upgrading    bool      // whether a day got a new key or format in this round; others wait for the next one
 }
 
 // appended says that the archive has all events that were stored until a time, except those of some days that are yet to be sealed.
@@ -188,7 +188,7 @@ func (t *Archive) Round(ctx context.Context) error {
 }
 
 func (t *Archive) round(ctx context.Context) error {
-	t.encrypting = false
+	t.upgrading = false
 	if t.days == nil {
 		if err := t.load(ctx); err != nil {
 			return err
@@ -405,6 +405,7 @@ func (t *Archive) reconcile(ctx context.Context, day int32, erasing bool) error 
 		return fmt.Errorf("count events: %w", err)
 	}
 	have := t.days[day]
+	isOutdated := have != nil && (slices.ContainsFunc(have.Files, t.hasOtherKey) || have.mayMistakePersons(view.Erasures()))
 	switch {
 	case have == nil && (rows == 0 || !t.isOver(view, day)):
 		return nil
@@ -428,8 +429,8 @@ func (t *Archive) reconcile(ctx context.Context, day int32, erasing bool) error 
 		return err
 	case have.Open && t.isOver(view, day):
 		return t.sealOpen(ctx, view, day, rows)
-	case !t.encrypting && !t.hasDeleted(view, &have.Day) && slices.ContainsFunc(have.Files, t.hasOtherKey):
-		t.encrypting = true
+	case isOutdated && !t.upgrading && !t.hasDeleted(view, &have.Day):
+		t.upgrading = true
 		return t.rewrite(ctx, view, day)
 	}
 	if files := t.toMerge(&have.Day); files != nil {

@@ -94,7 +94,7 @@ type compared struct {
 // add adds an event of a file, and returns it until the next call.
 func (c *compared) add(e *parquet.Event, file int) *known {
 	k := known{id: idOf(e.ID), file: int32(file)}
-	k.sum, c.buf = sumOf(e.JSON, e.Source, e.ReceivedAt, c.buf)
+	k.sum, c.buf = sumOf(e.JSON, e.Source, e.BelongsTo, e.ReceivedAt, c.buf)
 	c.rows = append(c.rows, k)
 	return &c.rows[len(c.rows)-1]
 }
@@ -195,8 +195,11 @@ func (t *Archive) rewrite(ctx context.Context, view *engine.View, day int32) err
 	if !slices.Contains(c.dirty, true) {
 		reason = becauseKey
 	}
+	if reason == becauseKey && !slices.ContainsFunc(have.Files, t.hasOtherKey) {
+		reason = becauseFormat
+	}
 	for i := range have.Files {
-		c.dirty[i] = c.dirty[i] || t.hasOtherKey(have.Files[i])
+		c.dirty[i] = c.dirty[i] || t.hasOtherKey(have.Files[i]) || have.Files[i].mayMistakePersons(view.Erasures())
 	}
 	if c.expired {
 		reason = becauseExpired

@@ -56,6 +56,8 @@ type File struct {
 	Late   bool   `json:"late,omitzero"` // whether it was appended, before or after the day was sealed
 	// Encryption names the key of the file; it is empty if the file is not encrypted.
 	Encryption string `json:"encryption,omitempty"`
+	// HasBelongsTo is false if an earlier version wrote the file, without that column.
+	HasBelongsTo bool `json:"hasBelongsTo,omitzero"`
 
 	MinTime string `json:"minTime"`
 	MaxTime string `json:"maxTime"`
@@ -79,6 +81,7 @@ const (
 	becauseExpired = "retention"
 	becauseMerged  = "merged" // for files of late events
 	becauseKey     = "encryption"
+	becauseFormat  = "format"
 )
 
 // Erased is the log index up to which deletions were applied to all days.

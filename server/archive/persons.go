@@ -8,6 +8,7 @@ import (
 
 	"spoor/engine"
 	"spoor/engine/event"
+	"spoor/engine/objstore"
 	"spoor/server/archive/parquet"
 )
 
@@ -43,7 +44,7 @@ func (t *Archive) replacePersons(ctx context.Context, u urgency) error {
 	}
 	defer view.Release()
 	old := t.persons
-	isCurrent := t.opts.Keys == nil || old.Encryption == t.opts.Keys.name()
+	isCurrent := !t.personsAt.IsZero() // otherwise the key or the format can be an earlier one
 	if isCurrent && view.AppliedIndex == old.Through && view.Erasures() == old.Erasures {
 		return nil
 	}
@@ -88,6 +89,9 @@ func writeIdentity(out io.Writer, who *engine.Identity, keys *Keys) (rows int64,
 		if who.Person(n) != n {
 			continue // merged into another person
 		}
+		if who.IsRetired(n) {
+			continue // it still has the devices that were unlinked
+		}
 		user, anons := who.IDs(n, maxPersonIDs)
 		traits := who.Traits(n)
 		if user == nil && len(traits) == 0 {
@@ -104,4 +108,33 @@ func writeIdentity(out io.Writer, who *engine.Identity, keys *Keys) (rows int64,
 		}
 	}
 	return int64(w.Rows()), w.Close()
+}
+
+// mayMistakePersons reports whether the ids in a file can name the wrong person, because it does not say who was anonymised or
+// unlinked. erasures is the log index of the last deletion of any kind: those two are not recorded for ever.
+func (f *File) mayMistakePersons(erasures uint64) bool { return erasures > 0 && !f.HasBelongsTo }
+
+func (d *Day) mayMistakePersons(erasures uint64) bool {
+	return slices.ContainsFunc(d.Files, func(f File) bool { return f.mayMistakePersons(erasures) })
+}
+
+// DoubtAboutPersons says why the days and the identity graph of an archive may not tell the person of every event, or returns "".
+// persons can be nil.
+func DoubtAboutPersons(ctx context.Context, store objstore.Store, days []Day, persons *Persons) (string, error) {
+	var erased Erased
+	if _, _, err := readJSON(ctx, store, erasedKey, &erased); err != nil || persons == nil {
+		return "", err
+	}
+	for i := range days {
+		d := &days[i]
+		switch {
+		case d.Rows == 0:
+		case max(d.Erasures, erased.Erasures) != persons.Erasures:
+			return "a deletion has reached only a part of the archive, so people can be counted twice; ask again after the server's --erase-within", nil
+		case d.mayMistakePersons(persons.Erasures):
+			return "an earlier version wrote " + d.Date + " without saying who was anonymised or unlinked, so such people are counted wrongly; " +
+				"a running server rewrites one such day a minute", nil
+		}
+	}
+	return "", nil
 }

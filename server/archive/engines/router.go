@@ -118,7 +118,7 @@ func (r *Router) send(ctx context.Context, s *Setting, q *parser.Query, opt quer
 		return nil, err
 	}
 	defer j.view.Release()
-	j.src = sqlgen.Source{Column: parquet.ColumnName, Through: j.view.DataThrough, Cohort: r.cohort}
+	j.src = sqlgen.Source{Column: parquet.ColumnName, Through: j.view.DataThrough, Cohort: r.cohort, HasBelongsTo: true}
 	t, err := sqlgen.Generate(q, j.dialect, j.src, j.now)
 	if err != nil {
 		return nil, err
@@ -213,10 +213,14 @@ func (r *Router) ask(ctx context.Context, j *job) (result query.Result, err erro
 	if err := session.Use(j.src); err != nil {
 		return nil, err
 	}
-	if err := j.checkTies(ctx, session); err != nil {
+	t, err := sqlgen.Generate(j.q, j.dialect, session.src, j.now) // the first translation has decided which files and columns there are
+	if err != nil {
 		return nil, err
 	}
-	if result, err = session.Query(ctx, j.q, j.now); err != nil {
+	if err := checkTies(ctx, session, t); err != nil {
+		return nil, err
+	}
+	if result, err = session.run(ctx, t, j.now); err != nil {
 		return nil, err
 	}
 	query.CommonOf(result).AsOf, err = r.Native.AsOf(ctx, j.view, j.q)
