@@ -205,3 +205,27 @@ func TestAStoreThatWasLostIsRebuiltFromS3(t *testing.T) {
 	g := objstoretest.Start(t, t.TempDir())
 	testStoreIsRebuilt(t, "s3://"+objstoretest.Bucket+"/prod", "--raw-endpoint", g.Endpoint(), "--raw-region", "us-east-1")
 }
+
+func TestARebuiltServerHasTheEventsOfAnonymisedPeople(t *testing.T) {
+	place := filepath.Join(t.TempDir(), "archive")
+	data := t.TempDir()
+	s := startServe(t, "--data", data)
+	s.awaitReady()
+	s.post("/api/events/batch", `[{"eventId":"1","eventName":"view","userId":"ann"},{"eventId":"2","eventName":"view","userId":"bob"}]`)
+	s.post("/api/erasures", `{"kind":"anonymise","user":"ann"}`)
+	s.end()
+	s = startServe(t, "--data", data, "--archive", place)
+	s.awaitReady()
+	s.awaitRaw(func(r rawState) bool { return r.Events == 2 && r.Erasures > 0 && !r.Erasing })
+	s.end()
+
+	s = startServe(t, "--data", t.TempDir())
+	s.awaitReady()
+	var out bytes.Buffer
+	env := &environment{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" }}
+	require.Zero(t, run(t.Context(), env, []string{"--server", s.url, "replay", place, "--rebuild"}), out.String())
+	users := s.post("/api/query", "users of view last 1d")
+	require.Contains(t, users, `"anonymised-0"`)
+	require.Contains(t, users, `"bob"`)
+	s.end()
+}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"spoor/engine/objstore"
+	"spoor/engine/person"
 	"spoor/server/archive"
 	"spoor/server/archive/parquet"
 	"spoor/tools/internal/client"
@@ -239,6 +240,9 @@ func (r *archiveReplay) file(ctx context.Context, f *archive.File) error {
 			var line []byte
 			return r.config.Keys.Parquet().Each(file, f.Bytes, func(e *parquet.Event) error {
 				line = append(line[:0], e.JSON...)
+				if name, ok := bytes.CutPrefix(e.BelongsTo, []byte(person.AnonymisedPrefix)); ok { // a server takes no event without an id
+					line = fmt.Appendf(line[:len(line)-1], `,"anonymousId":%q}`, name)
+				}
 				if r.config.AsSent {
 					line = append(line[:len(line)-1], `,"receivedAt":"`...)
 					line = append(time.UnixMicro(e.ReceivedAt).UTC().AppendFormat(line, time.RFC3339Nano), '"')
