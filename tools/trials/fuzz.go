@@ -26,7 +26,7 @@ const (
 	maxFindings = 20
 	// hangsAfter is how long a request may take.
 	hangsAfter = 90 * time.Second
-	// maintenanceHangsAfter is the same for requests whose work grows with the data. A compaction after a deletion also rewrites
+	// maintenanceHangsAfter is the same for requests whose work grows with the data, such as exports. A compaction after a deletion also rewrites
 	// every backup that the fuzzer has made.
 	maintenanceHangsAfter = 10 * time.Minute
 )
@@ -126,7 +126,7 @@ func (f *fuzzer) run(ctx context.Context, o *options) error {
 
 func (f *fuzzer) call(ctx context.Context, r *rand.Rand, method, path, body string) error {
 	limit := hangsAfter
-	if strings.HasPrefix(path, "/api/admin/") {
+	if strings.HasPrefix(path, "/api/admin/") || strings.HasPrefix(path, "/api/events/export") {
 		limit = maintenanceHangsAfter
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
