@@ -14,7 +14,8 @@ import (
 // appendIfDue adds new events to the archive every Interval: one file for each day that has some, and one snapshot of the table for all.
 func (t *Archive) appendIfDue(ctx context.Context, failed *failures) error {
 	now := t.opts.Now()
-	if isWithin(now, t.appendedAt, t.opts.Interval) {
+	needsPause := !t.appendedAt.IsZero() && isWithin(now, t.appendEnded, t.opts.Interval/2) // or slow passes would leave no time for other work
+	if needsPause || isWithin(now, t.appendedAt, t.opts.Interval) {
 		return nil
 	}
 	view, err := t.events.View()
@@ -42,6 +43,7 @@ func (t *Archive) appendIfDue(ctx context.Context, failed *failures) error {
 		}
 	}
 	t.appendedAt = now
+	t.appendEnded = t.opts.Now()
 	if err := t.syncTable(ctx); err != nil || !isComplete {
 		return err
 	}

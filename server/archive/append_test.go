@@ -1,6 +1,7 @@
 package archive_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -139,6 +140,55 @@ func TestARestoredStoreDoesNotSealAwayWhatOnlyTheArchiveHas(t *testing.T) {
 	require.Contains(t, w.everything(), "only-in-the-archive")
 	require.Greater(t, w.tier.Status().Lag, 72*3600.0)
 	require.Contains(t, w.tier.Check().Message, "spoor replay")
+}
+
+func TestARestoredStoreMustAdoptTheArchiveEvenIfDeletionsCouldExplainTheDifference(t *testing.T) {
+	w := newWorld(t, directory(t))
+	id := "store-1"
+	w.opts.Store = func(context.Context) (string, error) { return id, nil }
+	w.opts.Restored = func(context.Context, uint64) error {
+		id = "store-2"
+		return nil
+	}
+	w.restart()
+	w.at(0, 12)
+	for _, user := range []string{"gone", "gone", "gone", "lost"} {
+		w.visit(user, 0)
+	}
+	w.round()
+	lost := w.sent["v3"]
+
+	w.openStore()
+	w.restart()
+	w.at(0, 13)
+	w.visit("gone", 0)
+	w.eraseUser("gone")
+	require.ErrorContains(t, w.tier.Round(t.Context()), "--archive-adopt")
+	for i := range 9 {
+		w.send("", `{"eventId":"new-%d","eventName":"view","userId":"u2","timestamp":"2026-05-01T13:00:00Z"}`, i)
+	}
+	require.ErrorContains(t, w.tier.Round(t.Context()), "--archive-adopt", "although the log has caught up")
+	w.opts.Adopt = true
+	w.restart()
+	require.ErrorContains(t, w.tier.Round(t.Context()), "1 of 4 events", "those of the deleted user are not missing")
+
+	w.sendAll("", lost)
+	w.round()
+	w.checkEvents()
+}
+
+func TestDaysAreSealedWhileDeletionsKeepComing(t *testing.T) {
+	w := newWorld(t, directory(t))
+	w.at(0, 23)
+	w.visit("u1", 0)
+	w.round()
+	w.at(1, 2)
+	w.visit("gone", 0)
+	w.eraseUser("gone")
+	w.visit("u1", 0)
+	w.restart() // applies the deletion in the first round
+	w.round()
+	w.check(day0.AddDate(0, 0, 1))
 }
 
 // Events arrive on time, late and from the future, while people are deleted, clocks go back, leaders change and the store fails.

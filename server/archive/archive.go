@@ -24,6 +24,9 @@ import (
 type Options struct {
 	// Store returns the id of the store, which is the same on all nodes.
 	Store func(ctx context.Context) (string, error)
+	// Restored is called if the archive has a log index that the store has not applied. If the store is not merely catching up, it was
+	// restored from a backup, and must get another id: later, nothing would tell its lost events from deleted ones. It can be nil.
+	Restored func(ctx context.Context, index uint64) error
 	// Governs gives access to the settings of the store. If nil, the archive does not contain them.
 	Governs Governs
 	// Erasures returns the applied deletions. If nil, all files are compared after each deletion.
@@ -110,6 +113,7 @@ type Archive struct {
 	isUnsynced   bool             // whether days have changed since the table did
 	replaced     replacedFiles
 	appendedAt   time.Time // when new events were last looked for
+	appendEnded  time.Time
 	appended     appended
 	erased       Erased
 	erasedV      string
@@ -121,6 +125,7 @@ type Archive struct {
 	erasedSeen   uint64    // latest known deletion,
 	erasedAt     time.Time // and when it was first seen
 	swept        time.Time
+	sweepPause   time.Duration
 	tablesAt     time.Time // when the derived tables were up to date
 	upgrading    bool      // whether a day got a new key or format in this round; others wait for the next one
 }
@@ -201,15 +206,20 @@ func (t *Archive) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	began := t.opts.Now()
+	applied := view.AppliedIndex
 	days := t.daysOf(view)
 	index := view.Erasures()
 	empty := view.Empty()
 	view.Release()
+	if err := t.checkRestored(ctx, applied); err != nil {
+		return err
+	}
 	if empty && len(t.days) > 0 {
 		return fmt.Errorf("the store is empty: %w", ErrOlder)
 	}
 	erasing := t.erasingNow(index)
-	failed := &failures{}
+	failed := &failures{others: map[int32]error{}}
 	failed.older = t.writeGovernance(ctx, erasing) // first, because restored stores must reject deleted users from now on
 	if failed.older != nil && !errors.Is(failed.older, ErrOlder) {
 		return failed.older
@@ -236,15 +246,18 @@ func (t *Archive) round(ctx context.Context) error {
 	if err := t.removeReplaced(ctx); err != nil {
 		return err
 	}
-	if now := t.opts.Now(); !isWithin(now, t.swept, sweepEvery) {
+	if !isWithin(t.opts.Now(), t.swept, t.sweepPause) {
 		if err := t.sweep(ctx); err != nil {
 			return err
 		}
-		t.swept = now
 	}
-	if erasing && t.erased.Erasures != index {
-		return t.replaceErased(ctx, index)
+	if !erasing {
+		return nil
 	}
+	if err := t.replaceErased(ctx, index); err != nil {
+		return err
+	}
+	t.erasedAt = began // deletions during this round wait their turn
 	return nil
 }
 
@@ -274,8 +287,8 @@ const maxFailures = 3
 
 // failures are the errors of single days in a round.
 type failures struct {
-	older  error // the first ErrOlder
-	others []error
+	older  error           // the first ErrOlder
+	others map[int32]error // by day
 }
 
 // add records the result of writing a day. It returns an error if the round cannot continue with other days.
@@ -292,13 +305,15 @@ func (f *failures) add(ctx context.Context, day int32, err error) error {
 		f.older = cmp.Or(f.older, err)
 		return nil
 	}
-	if f.others = append(f.others, err); len(f.others) >= maxFailures {
+	if f.others[day] = err; len(f.others) >= maxFailures {
 		return f.all()
 	}
 	return nil
 }
 
-func (f *failures) all() error { return errors.Join(append(f.others, f.older)...) }
+func (f *failures) all() error {
+	return errors.Join(append(slices.Collect(maps.Values(f.others)), f.older)...)
+}
 
 // load reads the state of the archive after this node has become the leader.
 func (t *Archive) load(ctx context.Context) error {
@@ -405,18 +420,26 @@ func (t *Archive) reconcile(ctx context.Context, day int32, erasing bool) error 
 		return fmt.Errorf("count events: %w", err)
 	}
 	have := t.days[day]
-	isOutdated := have != nil && (slices.ContainsFunc(have.Files, t.hasOtherKey) || have.mayMistakePersons(view.Erasures()))
-	switch {
-	case have == nil && (rows == 0 || !t.isOver(view, day)):
-		return nil
-	case have == nil:
+	if have == nil {
+		if rows == 0 || !t.isOver(view, day) {
+			return nil
+		}
 		return t.seal(ctx, view, day)
-	case erasing && t.hasDeleted(view, &have.Day):
+	}
+	if erasing && t.hasDeleted(view, &have.Day) {
 		same, err := t.same(ctx, view, day)
-		if err != nil || same {
+		if err != nil {
 			return err
 		}
-		return t.rewrite(ctx, view, day)
+		if !same {
+			if err := t.rewrite(ctx, view, day); err != nil {
+				return err
+			}
+			have = t.days[day]
+		}
+	}
+	isOutdated := slices.ContainsFunc(have.Files, t.hasOtherKey) || have.mayMistakePersons(view.Erasures())
+	switch {
 	case rows < have.Rows && !t.hasDeleted(view, &have.Day):
 		state := fmt.Sprintf("%s %d", view.Fingerprint(), rows)
 		if have.refused == state {

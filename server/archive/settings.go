@@ -276,13 +276,7 @@ func (t *Archive) governsAlready(ctx context.Context) error {
 	if err != nil || g == nil || g.Refused.Rows == 0 || t.opts.Governs == nil {
 		return err
 	}
-	known := map[string]map[[16]byte]bool{}
-	for _, r := range t.opts.Governs.Refusals() {
-		known[string(r.Secret)] = map[[16]byte]bool{}
-		for _, h := range r.Hashes {
-			known[string(r.Secret)][h] = true
-		}
-	}
+	known := t.refusedIDs()
 	missing := 0
 	err = OpenPart(ctx, t.store, &g.Refused, metadata.OfRefused, t.opts.Keys, func(b []byte) error {
 		l, err := metadata.Read(b)

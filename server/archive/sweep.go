@@ -40,6 +40,7 @@ func (t *Archive) sweep(ctx context.Context) error {
 			named[d.Files[i].Key] = true
 		}
 	}
+	pause := sweepEvery
 	for _, dir := range []string{eventsDir, personsDir, governanceDir} {
 		err := t.store.List(ctx, dir, func(o objstore.Object) error {
 			isUsed := named[o.Key] || t.governed.names(o.Key) || t.replaced.has(o.Key)
@@ -50,6 +51,8 @@ func (t *Archive) sweep(ctx context.Context) error {
 			isReplaced := gone[o.Key] || sealed[dir] && strings.HasPrefix(name, string(recentFile))
 			if isReplaced || t.opts.Now().Sub(o.Changed) >= orphanAge {
 				extra = append(extra, o.Key)
+			} else {
+				pause = orphanAge // it can have deleted data
 			}
 			return nil
 		})
@@ -57,7 +60,12 @@ func (t *Archive) sweep(ctx context.Context) error {
 			return err
 		}
 	}
-	return t.remove(ctx, extra)
+	if err := t.remove(ctx, extra); err != nil {
+		return err
+	}
+	t.swept = t.opts.Now()
+	t.sweepPause = pause
+	return nil
 }
 
 func (t *Archive) remove(ctx context.Context, keys []string) error {

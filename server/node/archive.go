@@ -73,6 +73,7 @@ func (c *ArchiveConfig) open(node Config, fsys vfs.FS, back *Backend) *archiveWr
 	w.archive = archive.New(c.Store, back, archive.Options{
 		FS:          fsys,
 		Store:       back.storeID,
+		Restored:    back.replaceStoreID,
 		Governs:     back,
 		Erasures:    back.Erasures,
 		Leads:       back.Leads,
@@ -152,4 +153,18 @@ func (b *Backend) storeID(ctx context.Context) (string, error) {
 	}
 	d, _ := b.Document(storeIDKind, storeIDName)
 	return string(d.Value), nil
+}
+
+// replaceStoreID gives the store another ID if its log has not reached an index.
+func (b *Backend) replaceStoreID(ctx context.Context, index uint64) error {
+	id, err := b.storeID(ctx)
+	if err != nil {
+		return err
+	}
+	// A new leader may not have applied its whole log yet. A new entry comes after all of it.
+	next, err := b.PutDocument(ctx, storeIDKind, storeIDName, []byte(id))
+	if err == nil && next <= index {
+		_, err = b.PutDocument(ctx, storeIDKind, storeIDName, []byte(uuid.NewString()))
+	}
+	return err
 }

@@ -25,6 +25,8 @@ type counts struct {
 	at   time.Time
 	from int32 // first day
 	days map[int32]*dayCount
+	// isOfRound is set once a round has counted. It does not count again, so that it ends while events keep arriving.
+	isOfRound bool
 }
 
 type dayCount struct {
@@ -48,7 +50,8 @@ func (x *Exports) countIfDue(from time.Time) error {
 	now := x.opts.Now()
 	first := segment.Day(from.UnixMicro())
 	if c.days != nil {
-		if c.from <= first && now.Sub(c.at).Abs() < countEvery {
+		if c.from <= first && (c.isOfRound || now.Sub(c.at).Abs() < countEvery) {
+			c.isOfRound = true
 			return nil
 		}
 		first = min(first, c.from)
@@ -62,7 +65,7 @@ func (x *Exports) countIfDue(from time.Time) error {
 	if err != nil {
 		return fmt.Errorf("look for late events: %w", err)
 	}
-	*c = counts{at: now, from: first, days: days}
+	*c = counts{at: now, from: first, days: days, isOfRound: true}
 	return nil
 }
 

@@ -169,6 +169,7 @@ func (x *Exports) Round(ctx context.Context) error {
 		x.erasedAt = x.opts.Now()
 	}
 	x.erasedOf = erasures
+	x.counts.isOfRound = false
 	erasing := !x.erasedAt.IsZero() && x.opts.Now().Sub(x.erasedAt) >= x.opts.EraseWithin/2
 	var failures []error
 	failed := map[string]bool{}
@@ -381,7 +382,9 @@ func (x *Exports) write(whole context.Context, name string, p *plan, w *period, 
 		part.Stored = x.counts.between(w.from, w.to)
 	}
 	if old != nil && old.Key == part.Key {
-		part.Written = old.Written
+		if !p.Late { // there, it limits how often a file is tried again
+			part.Written = old.Written
+		}
 	} else if err := archive.UploadFile(ctx, x.raw, part.Key, f, part.Bytes, sum); err != nil {
 		return fmt.Errorf("write %s: %w", w.name, err)
 	}
