@@ -133,11 +133,12 @@ describe("JSON", () => {
 describe("an identify call", () => {
   const dead: string[] = [];
   const write = (draft: Partial<Draft>, beforeSend?: Plugin["beforeSend"]) => {
-    const json = writeEvent({ name: "$identify", context: { locale: "de" }, ...draft }, "id-1", 0, {
+    const options: Parameters<typeof writeEvent>[3] = {
       host: "",
       onDead: (d) => dead.push(`${d.eventId} ${d.message}`),
       beforeSend,
-    });
+    };
+    const json = writeEvent({ name: "$identify", context: { locale: "de" }, ...draft }, "id-1", 0, options, 1 << 20);
     return json && JSON.parse(json);
   };
   const item = { eventId: "id-1", type: "identify", timestamp: "1970-01-01T00:00:00.000Z" };
