@@ -42,7 +42,7 @@ kafka() { exec java -Xmx512m -cp "$KAFKADIR/*" kafka.Kafka "$data/kafka.properti
 store() { exec "$S3DIR/versitygw" --port "127.0.0.1:${port[store]}" --access "$AWS_ACCESS_KEY_ID" --secret "$AWS_SECRET_ACCESS_KEY" --quiet posix "$data/store"; }
 server() {
   exec "$spoor" serve --data "$data/server" --listen "127.0.0.1:${port[server]}" --allow-private-webhooks \
-    --archive s3://lake/spoor --archive-endpoint "http://127.0.0.1:${port[store]}" --archive-delay 1s
+    --archive s3://lake/spoor --archive-endpoint "http://127.0.0.1:${port[store]}" --archive-delay 1s --archive-interval 2s
 }
 collector1() { exec "$spoor" collect --to "$topic" --server "$server" --listen "127.0.0.1:${port[collector1]}" --data "$data/collector1"; }
 collector2() { exec "$spoor" collect --to "$topic" --server "$server" --listen "127.0.0.1:${port[collector2]}" --data "$data/collector2"; }
