@@ -47,7 +47,7 @@ func (x *exec) events() (Result, error) {
 }
 
 // Export calls yield with the JSON of each event and a cursor to continue after it. It ignores the limit of the
-// query and holds at most 32 MiB of events in memory. line is valid until yield returns.
+// query and holds at most 16 MiB of events in memory. line is valid until yield returns.
 func (e *Engine) Export(ctx context.Context, q *parser.Query, yield func(line []byte, cursor string) error) error {
 	view, err := e.store.View()
 	if err != nil {

@@ -32,7 +32,7 @@ type rowReader struct {
 const (
 	// maxChunkBytes limits the events that are in memory together. The events of a short time are all over the files, which are sorted
 	// by person, so each chunk decodes much of a day. The fewer chunks, the better.
-	maxChunkBytes = 32 << 20
+	maxChunkBytes = 16 << 20
 	// chunkShrink is by what factor fewer events are read after errTooLong.
 	chunkShrink = 4
 	// textsBytes is how much memory for texts is allocated at once.
