@@ -374,7 +374,8 @@ func (l *ledger) len() int {
 	return len(l.ids)
 }
 
-const settleTime = 10 * time.Second
+// settleTime includes the 10 s for which the Raft library can wait after a long partition.
+const settleTime = 30 * time.Second
 
 // requireEqual looks that all nodes have the same state soon, with everything in the ledger once.
 func (g *engines) requireEqual(l *ledger) {
@@ -392,7 +393,7 @@ func (g *engines) requireEqual(l *ledger) {
 	same := func() bool {
 		first := g.members[0].db.AppliedIndex()
 		for _, m := range g.members {
-			if m.db.AppliedIndex() != first {
+			if m.db.AppliedIndex() != first || m.node.Status().CommitIndex < first { // a state transfer alone is not enough
 				return false
 			}
 		}

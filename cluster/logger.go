@@ -30,6 +30,7 @@ var ordinary = map[string]bool{
 	"failed to make requestVote RPC":                    true,
 	"rejecting pre-vote request since we have a leader": true,
 	"failed to get previous log":                        true, // a follower that lags behind
+	"failed to finalize snapshot":                       true, // at each offer during a state transfer, which logs its own errors
 }
 
 func level(l hclog.Level, msg string) slog.Level {

@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/hashicorp/raft"
 	"github.com/valyala/fasthttp"
@@ -33,12 +35,12 @@ func (n *Node) newTransport() (raft.Transport, error) {
 	}
 	switch {
 	case c.Transport != nil:
-		return steady{c.Transport}, nil
+		return steady{c.Transport, n}, nil
 	case n.peers != nil:
-		return steady{n.peers.RaftTransport(newLogger(c.Logger))}, nil
+		return steady{n.peers.RaftTransport(newLogger(c.Logger)), n}, nil
 	}
 	_, t := raft.NewInmemTransport(raft.ServerAddress(c.ID))
-	return steady{t}, nil
+	return steady{t, n}, nil
 }
 
 // Peers returns the transport to other nodes, or nil if Config.RaftAddr is empty.
@@ -59,12 +61,28 @@ func (n *Node) Call(ctx context.Context, id string, req *fasthttp.Request, resp 
 	return fmt.Errorf("call %q: %w: %w", id, transport.ErrNotReached, ErrNoPeer)
 }
 
-// steady sends heartbeats to the library's main loop like all other messages. The library's fast
-// path races with the main loop and is unsafe after a partition heals.
-type steady struct{ raft.Transport }
+// steady is a transport that works around problems of the library.
+type steady struct {
+	raft.Transport
+	node *Node
+}
 
-// SetHeartbeatHandler does nothing.
+// SetHeartbeatHandler does nothing, so that heartbeats go to the library's main loop like all other messages. The library's fast
+// path races with the main loop and is unsafe after a partition heals.
 func (steady) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// InstallSnapshot sends the same snapshot until the follower has received its state, see Node.offerSnapshot.
+func (s steady) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	content, err := io.ReadAll(io.LimitReader(data, maxManifestBytes))
+	if err != nil {
+		return err
+	}
+	return s.node.offerSnapshot(args.Term, func() error {
+		return s.Transport.InstallSnapshot(id, target, args, resp, bytes.NewReader(content))
+	})
+}
 
 // RequestPreVote implements raft.WithPreVote, which embedding does not promote.
 func (s steady) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest,

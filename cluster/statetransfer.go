@@ -8,8 +8,10 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -20,7 +22,7 @@ import (
 // The Raft library sends it a snapshot, which here contains only an index: the state is in files,
 // and the library must not wait for them. The node rejects the snapshot while its state machine
 // lacks that state, receives the state of the leader meanwhile, and accepts the snapshot when the
-// library tries again, after 10 s at most. For a moment the state machine is ahead of the log, with
+// leader sends it again. For a moment the state machine is ahead of the log, with
 // committed entries only; installedName records that for a restart in between.
 
 // StateReceiver receives the state of other nodes.
@@ -45,7 +47,8 @@ type StateTransfer interface {
 }
 
 var (
-	errInstall    = errors.New("this node needs log entries that no longer exist; set it up again from a backup of the leader's data directory")
+	errInstall = errors.New("this node needs log entries that no longer exist; set it up again from a backup of the leader's data directory")
+	// Leaders recognize errInstalling by its text.
 	errInstalling = errors.New("receiving the leader's state; the snapshot will be accepted after that")
 )
 
@@ -58,6 +61,8 @@ type stateTransfers struct {
 	failed  error  // error of the last transfer
 	done    int    // number of completed transfers
 	holds   atomic.Int32
+	// unreported is the error of a transfer that the leader has not been told yet.
+	unreported atomic.Pointer[error]
 }
 
 // accept decides about a snapshot from the leader.
@@ -75,11 +80,53 @@ func (n *Node) accept(m manifest) error {
 	if id == "" || !n.takeover.running.CompareAndSwap(false, true) {
 		return errInstalling
 	}
+	if err := n.takeover.unreported.Swap(nil); err != nil { // the leader pauses before the next attempt
+		n.takeover.running.Store(false)
+		return *err
+	}
 	n.background(func() {
 		defer n.takeover.running.Store(false)
-		_ = n.take(n.ctx, Member{ID: id, Address: address}, m.MachineIndex)
+		if err := n.take(n.ctx, Member{ID: id, Address: address}, m.MachineIndex); err != nil {
+			n.takeover.unreported.Store(&err)
+		}
 	})
 	return errInstalling
+}
+
+const (
+	// firstOfferPause and maxOfferPause bound the time between two offers of a snapshot.
+	firstOfferPause = 10 * time.Millisecond
+	maxOfferPause   = time.Second
+	// maxOfferTime is how long the same snapshot is offered. The library then takes the newest one.
+	maxOfferTime = time.Minute
+)
+
+// offerSnapshot calls send again and again while the follower is receiving the state, and keeps the log after the snapshot meanwhile.
+//
+// The library would wait for up to 10 s and then send its newest snapshot. On a busy leader, that one is newer than the state that the
+// follower has just received, so the follower would start over for ever.
+func (n *Node) offerSnapshot(term uint64, send func() error) error {
+	defer n.HoldLog()()
+	began := time.Now()
+	for pause := firstOfferPause; ; pause = min(2*pause, maxOfferPause) {
+		err := send()
+		isReceiving := err != nil && strings.Contains(err.Error(), errInstalling.Error())
+		if !isReceiving || time.Since(began) > maxOfferTime {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-n.ctx.Done():
+			return err
+		}
+		if !n.leadsIn(term) {
+			return err
+		}
+	}
+}
+
+func (n *Node) leadsIn(term uint64) bool {
+	return n.takeover.open.Load() && n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term
 }
 
 // background runs a function that Close waits for.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -189,6 +190,30 @@ func TestTheLeaderGoesOnWritingAndCuttingItsLogDuringAnInstall(t *testing.T) {
 	}
 	g.requireEqual(t)
 	require.Eventually(t, func() bool { return g.nodes[2].Status().Install.Done == 2 }, 10*time.Second, time.Millisecond, "the second one brings what came meanwhile")
+}
+
+func TestAFollowerCatchesUpWithALeaderThatIsDueACheckpointDuringEveryTransfer(t *testing.T) {
+	const checkpointBytes = 64 << 10
+	g := startGroup(t, func(g *group, c *Config, l *list) {
+		g.installers(c, l)
+		c.CheckpointBytes = checkpointBytes
+	})
+	g.leave(t, 2, 100)
+	leader := g.nodes[0]
+	g.installer(2).after = func(int) error {
+		before := leader.Status().CheckpointIndex
+		for range 4 {
+			if _, err := g.propose(within(t), strings.Repeat("x", checkpointBytes/2), 2); err != nil {
+				return err
+			}
+		}
+		assert.Never(t, func() bool { return leader.Status().CheckpointIndex > before }, time.Second, 10*time.Millisecond)
+		return nil
+	}
+	g.join(2)
+	require.Eventually(t, func() bool { return g.nodes[2].Status().CheckpointIndex > 100 }, 30*time.Second, time.Millisecond)
+	g.requireEqual(t)
+	require.Equal(t, 1, g.nodes[2].Status().Install.Done)
 }
 
 func TestACrashBetweenTheStateAndTheSnapshotOfTheLogIsNoDamage(t *testing.T) {
