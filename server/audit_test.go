@@ -37,7 +37,7 @@ const notAudited = `
 	GET /api/topics, GET /api/collectors/settings, GET /api/flags, GET /api/flags/*, GET /api/live/flags, POST /ofrep/v1/evaluate/flags, POST /ofrep/v1/evaluate/flags/*,
 	POST /api/experiments/plan, GET /growthbook/api/features/*, POST /growthbook/api/eval/*, GET /growthbook/sub/*,
 	GET /api/privacy/key, GET /api/privacy/scan, GET /api/cluster,
-	GET /api/admin/doctor, GET /metrics, GET /healthz, GET /readyz, GET /openapi.yaml, GET /`
+	GET /api/admin/doctor, GET /api/admin/pprof/*, GET /metrics, GET /healthz, GET /readyz, GET /openapi.yaml, GET /`
 
 // TestTheAuditLogKnowsEveryRoute fails for a new route until somebody decides whether it belongs in the log.
 func TestTheAuditLogKnowsEveryRoute(t *testing.T) {

@@ -2,6 +2,8 @@ package server_test
 
 import (
 	"bufio"
+	"bytes"
+	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
@@ -39,6 +41,21 @@ func TestVerifyReturnsAReport(t *testing.T) {
 	r.lastLine(t, &end)
 	require.EqualValues(t, 10, end.Result.Rows)
 	require.Empty(t, end.Result.Problems)
+}
+
+func TestProfilesNameTheFunctionsOfTheServer(t *testing.T) {
+	n := start(t, server.Options{})
+	for path, want := range map[string]string{"heap": "inuse_space", "cpu?seconds=1": "nanoseconds", "goroutine": "getPprof"} {
+		r := n.do("GET", "/api/admin/pprof/"+path, nil)
+		require.Equal(t, 200, r.status, path)
+		packed, err := gzip.NewReader(bytes.NewReader(r.body))
+		require.NoError(t, err)
+		profile, err := io.ReadAll(packed)
+		require.NoError(t, err)
+		require.Contains(t, string(profile), want)
+	}
+	require.Equal(t, 404, n.do("GET", "/api/admin/pprof/cmdline", nil).status)
+	require.Equal(t, 400, n.do("GET", "/api/admin/pprof/cpu?seconds=3600", nil).status)
 }
 
 func TestASearchNeedsTextsAndADirectory(t *testing.T) {

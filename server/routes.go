@@ -291,6 +291,7 @@ func (s *Server) routeTable() []route {
 
 		// Administration of this node.
 		{Method: "GET", Path: "/api/admin/doctor", Name: "doctor", Key: auth.Admin, Node: thisNode, BeforeReady: true, HTTP: s.getDoctor},
+		{Method: "GET", Path: "/api/admin/pprof/*", Name: "pprof", Key: auth.Admin, Node: thisNode, BeforeReady: true, HTTP: s.getPprof},
 		{Method: "POST", Path: "/api/admin/flush", Name: "flush", Key: auth.Admin, Node: thisNode, HTTP: s.postFlush},
 		{Method: "POST", Path: "/api/admin/compact", Name: "compact", Key: auth.Admin, Node: thisNode, HTTP: s.postCompact},
 		{Method: "POST", Path: "/api/admin/verify", Name: "verify", Key: auth.Admin, Node: thisNode, MaxBody: small, HTTP: s.postVerify},

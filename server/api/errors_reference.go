@@ -31,7 +31,7 @@ var DocumentedErrors = []ErrorGroup{
 		{"too_many_filters", "429", "Clients listen to live events with too many different filters."},
 		{"too_many_jobs", "429", "Too many jobs are running."},
 		{"too_many_exports", "409, 429", "Too many exports are running (429) or defined (409). Remove one that you no longer need."},
-		{"busy", "429", "A verification or a backup is already running."},
+		{"busy", "429", "A verification, a backup or a CPU profile is already running."},
 		{"behind", "503", "This node has not applied the requested log entry yet. Retry, ask another node, or read with `consistency=stale`."},
 		{"object_store_away", "503", "The query needs days that are only in object storage, which does not respond. Recent days still work."},
 		{"timeout", "503", "The query exceeded the time limit. Narrow the time range or the events."},

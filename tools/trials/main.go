@@ -39,7 +39,8 @@ type options struct {
 	only, source, from, charts  string
 	keep, built                 string
 	soak, fuzz, outage          time.Duration
-	kills, gigabytes, rate      int
+	kills, gigabytes            int
+	rate, visits                int
 	attack, optional            bool
 	verbose                     bool
 }
@@ -62,6 +63,7 @@ func readOptions(steps string) (o options) {
 	flag.IntVar(&o.kills, "kills", 0, "kill the nodes of one cluster this many times")
 	flag.DurationVar(&o.outage, "outage", 0, "take the object store away from one cluster for this time")
 	flag.DurationVar(&o.soak, "soak", 0, "send mixed traffic to one cluster for this time, and measure what it needs")
+	flag.IntVar(&o.visits, "visits", 25, "most visits per second with -soak, of 12 events each")
 	flag.IntVar(&o.gigabytes, "gigabytes", 0, "load this much data into a server with 512 MiB of memory")
 	flag.BoolVar(&o.attack, "attack", false, "try known attacks on a server")
 	flag.DurationVar(&o.fuzz, "fuzz", 0, "send malformed input to every port for this time")
@@ -208,7 +210,7 @@ func (t *trials) single(ctx context.Context) (name string, trial func(*world) er
 	case t.outage > 0:
 		return story(storeAway(t.outage), 5*time.Second)
 	case t.soak > 0:
-		return story(soak(t.soak, t.charts), time.Second)
+		return story(soak(t.soak, t.visits, t.charts), time.Second)
 	}
 	return "", nil
 }

@@ -52,6 +52,21 @@ func (m *machine) measure(ctx context.Context, now *measure) error {
 	})
 }
 
+// keepLargestHeap saves a heap profile whenever the server needs more memory than before, as evidence in case it is killed.
+func (m *machine) keepLargestHeap(ctx context.Context) {
+	var most float64
+	for ; ctx.Err() == nil; pause(ctx, time.Second) {
+		var now measure
+		if m.measure(ctx, &now) != nil || now.memory <= most {
+			continue
+		}
+		if profile, err := m.ask(ctx, http.MethodGet, "/api/admin/pprof/heap", ""); err == nil {
+			most = now.memory
+			_ = os.WriteFile(filepath.Join(m.dir, "heap.pprof"), profile, 0o644)
+		}
+	}
+}
+
 // draw writes a chart of each measure, with a line for each server.
 func draw(dir, name string, label func(time.Time) string, servers ...[]measure) error {
 	whole := func(unit string) func(float64) string {

@@ -21,7 +21,7 @@ const soakMeasures = 60
 
 // soak adds the traffic of a shop, its analysts and its operator to that of the ledgers. No request may fail, and what the
 // nodes need must stay flat.
-func soak(length time.Duration, charts string) step {
+func soak(length time.Duration, visits int, charts string) step {
 	return step{"soak", func(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 		s := &shop{w: w, writes: map[*machine][]float64{}, queries: map[*machine][]float64{}}
 		if err := errors.Join(
@@ -31,10 +31,13 @@ func soak(length time.Duration, charts string) step {
 			return "soak", err
 		}
 		traffic, stop := context.WithCancel(ctx)
-		s.repeat(traffic, r, 40*time.Millisecond, s.visit)
+		s.repeat(traffic, r, time.Second/time.Duration(visits), s.visit)
 		s.repeat(traffic, r, time.Second, s.analyze)
 		s.repeat(traffic, r, 10*time.Second, watchLive)
 		s.repeat(traffic, r, length/7, s.operate)
+		for _, m := range w.all() {
+			s.running.Go(func() { m.keepLargestHeap(traffic) })
+		}
 		began := time.Now()
 		nodes := make([][]measure, len(w.all()))
 		for i := range time.Duration(soakMeasures) {
