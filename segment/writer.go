@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 
 	"spoor/index"
@@ -324,16 +325,22 @@ func (w *Writer) plain(path string, kind batch.Kind, codes []uint32, dict *batch
 		c := w.pages(span.From, span.To, func(from, to int) {
 			has = has[:0]
 			lengths = lengths[:0]
-			bytes = bytes[:0]
+			size := 0
 			for _, c := range codes[from:to] {
 				if c == 0 {
 					has = append(has, 0)
 					continue
 				}
-				t := dict.At(int(c - 1))
+				n := len(dict.At(int(c - 1)))
 				has = append(has, 1)
-				lengths = append(lengths, uint32(len(t)))
-				bytes = append(bytes, t...)
+				lengths = append(lengths, uint32(n))
+				size += n
+			}
+			bytes = slices.Grow(bytes[:0], size) // megabytes of long texts would be copied many times
+			for _, c := range codes[from:to] {
+				if c != 0 {
+					bytes = append(bytes, dict.At(int(c-1))...)
+				}
 			}
 			w.block = encoding.AppendLane(w.block, has, false)
 			w.block = w.comp.AppendTexts(w.block, lengths, bytes)

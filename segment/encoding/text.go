@@ -2,6 +2,7 @@ package encoding
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -20,17 +21,21 @@ const minCompress = 128
 // maxTexts is the maximum size of a text lane in bytes, before and after decompression.
 const maxTexts = 1 << 30
 
+// windowBytes is how far back the compressor looks. It holds twice as much, and the texts of a block are seldom longer.
+const windowBytes = 1 << 20
+
 // Compressor compresses and decompresses. Only one goroutine at a time may compress; decompression
 // is safe for concurrent use.
 type Compressor struct {
-	enc *zstd.Encoder
-	dec *zstd.Decoder
+	enc    *zstd.Encoder
+	dec    *zstd.Decoder
+	packed []byte
 }
 
 // NewCompressor returns a Compressor that refuses to decompress more than maxTexts bytes.
 func NewCompressor() *Compressor {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedDefault),
-		zstd.WithEncoderCRC(false))
+		zstd.WithEncoderCRC(false), zstd.WithWindowSize(windowBytes))
 	if err != nil {
 		panic(err) // the options are constant
 	}
@@ -50,10 +55,12 @@ func (c *Compressor) AppendTexts(dst []byte, lengths []uint32, bytes []byte) []b
 // AppendBlob appends bytes, compressed if that saves at least an eighth.
 func (c *Compressor) AppendBlob(dst, bytes []byte) []byte {
 	if len(bytes) >= minCompress {
-		if z := c.enc.EncodeAll(bytes, nil); len(z) < len(bytes)-len(bytes)/8 {
+		worthwhile := len(bytes) - len(bytes)/8
+		c.packed = c.enc.EncodeAll(bytes, slices.Grow(c.packed[:0], worthwhile))
+		if len(c.packed) < worthwhile {
 			dst = append(dst, textZstd)
-			dst = binary.AppendUvarint(dst, uint64(len(z)))
-			return append(dst, z...)
+			dst = binary.AppendUvarint(dst, uint64(len(c.packed)))
+			return append(dst, c.packed...)
 		}
 	}
 	dst = append(dst, textRaw)
