@@ -14,9 +14,9 @@ type Event struct {
 	ID         []byte
 	Name       []byte
 	Source     []byte // nil if there is none
-	BelongsTo  []byte // nil if the ids tell the person
 	Time       int64  // microseconds since the Unix epoch
 	ReceivedAt int64
+	BelongsTo  []byte // nil if the ids tell the person
 }
 
 // ErrForeign is wrapped if a Parquet file does not come from an archive.
@@ -28,7 +28,7 @@ const maxGroupRows = 16 << 20
 // Each is Keys.Each for a file that is not encrypted.
 func Each(in io.ReaderAt, size int64, f func(*Event) error) error { return Keys(nil).Each(in, size, f) }
 
-// Each calls f with the events of a file in order. It holds one row group in memory. The caller
+// Each calls f with the events of a file in order. It holds one page of each column in memory. The caller
 // must have verified the file's checksum: an untrusted file could need any amount of memory.
 func (k Keys) Each(in io.ReaderAt, size int64, f func(*Event) error) error {
 	file, err := k.open(in, size)
@@ -41,7 +41,7 @@ func (k Keys) Each(in io.ReaderAt, size int64, f func(*Event) error) error {
 			at[c.Name()] = i
 		}
 	}
-	names := []string{jsonColumn, eventIDColumn, EventColumn, receivedAtColumn, SourceColumn, TimeColumn}
+	names := []string{jsonColumn, eventIDColumn, EventColumn, SourceColumn, TimeColumn, receivedAtColumn}
 	if _, ok := at[BelongsToColumn]; ok {
 		names = append(names, BelongsToColumn)
 	}
@@ -58,31 +58,56 @@ func (k Keys) Each(in io.ReaderAt, size int64, f func(*Event) error) error {
 		if len(group.ColumnChunks()) != len(file.Schema().Fields()) {
 			return fmt.Errorf("%w: it has nested columns", ErrForeign)
 		}
-		g := map[string][]parquet.Value{}
-		for _, name := range names {
-			if g[name], err = values(group.ColumnChunks()[at[name]], int(n)); err != nil {
-				return fmt.Errorf("read column %s of Parquet: %w", name, err)
-			}
+		chunks := make([]parquet.ColumnChunk, len(names))
+		for i, name := range names {
+			chunks[i] = group.ColumnChunks()[at[name]]
 		}
-		persons := g[BelongsToColumn]
-		for i := range int(n) {
-			e := Event{
-				JSON: g[jsonColumn][i].ByteArray(), ID: g[eventIDColumn][i].ByteArray(),
-				Name: g[EventColumn][i].ByteArray(),
-				Time: g[TimeColumn][i].Int64(), ReceivedAt: g[receivedAtColumn][i].Int64(),
-			}
-			if s := g[SourceColumn][i]; !s.IsNull() {
-				e.Source = s.ByteArray()
-			}
-			if persons != nil && !persons[i].IsNull() {
-				e.BelongsTo = persons[i].ByteArray()
-			}
-			if err := f(&e); err != nil {
-				return err
-			}
+		if err := eachInGroup(chunks, n, f); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// eachInGroup calls f with the events of a row group. The columns are in the order of the fields of Event; the last may be missing.
+func eachInGroup(chunks []parquet.ColumnChunk, rows int64, f func(*Event) error) error {
+	columns := make([]columnReader, len(chunks))
+	for i, chunk := range chunks {
+		columns[i].pages = chunk.Pages()
+		defer columns[i].close()
+	}
+	var values [7]parquet.Value
+	for row := int64(0); ; row++ {
+		for i := range columns {
+			v, err := columns[i].next()
+			hasEnded := errors.Is(err, io.EOF)
+			if err != nil && !hasEnded {
+				return fmt.Errorf("read Parquet: %w", err)
+			}
+			if hasEnded != (row == rows) {
+				return fmt.Errorf("read Parquet: a column does not have the %d rows of its row group", rows)
+			}
+			values[i] = v
+		}
+		if row == rows {
+			return nil
+		}
+		e := Event{
+			JSON: values[0].ByteArray(), ID: values[1].ByteArray(), Name: values[2].ByteArray(), Source: textOf(values[3]),
+			Time: values[4].Int64(), ReceivedAt: values[5].Int64(), BelongsTo: textOf(values[6]),
+		}
+		if err := f(&e); err != nil {
+			return err
+		}
+	}
+}
+
+// textOf returns nil for a null, and only then.
+func textOf(v parquet.Value) []byte {
+	if text := v.ByteArray(); v.IsNull() || text != nil {
+		return text
+	}
+	return []byte{}
 }
 
 // Rows returns the number of rows according to the footer.
@@ -100,40 +125,49 @@ func recovered(err *error) {
 	}
 }
 
-// values reads all values of a flat column of a row group.
-func values(chunk parquet.ColumnChunk, n int) (out []parquet.Value, err error) {
+// columnReader reads a flat column of a row group, page by page.
+type columnReader struct {
+	pages  parquet.Pages
+	page   parquet.Page // nil between pages
+	values parquet.ValueReader
+	ready  []parquet.Value // in buf
+	buf    [512]parquet.Value
+}
+
+// next returns the next value, which is valid until the next call, or io.EOF.
+func (c *columnReader) next() (parquet.Value, error) {
+	for len(c.ready) == 0 {
+		if err := c.fill(); err != nil {
+			return parquet.Value{}, err
+		}
+	}
+	v := c.ready[0]
+	c.ready = c.ready[1:]
+	return v, nil
+}
+
+// fill reads more values of the page, or goes on to the next one.
+func (c *columnReader) fill() (err error) {
 	defer recovered(&err)
-	out = make([]parquet.Value, 0, n)
-	pages := chunk.Pages()
-	defer pages.Close()
-	var buf [512]parquet.Value
-	for {
-		page, err := pages.ReadPage()
+	if c.values != nil {
+		n, err := c.values.ReadValues(c.buf[:])
+		c.ready = c.buf[:n]
 		if errors.Is(err, io.EOF) {
-			break
+			c.values = nil
+			return nil
 		}
-		if err != nil {
-			return nil, err
-		}
-		for in := page.Values(); ; {
-			k, err := in.ReadValues(buf[:])
-			for _, v := range buf[:k] {
-				out = append(out, v.Clone())
-			}
-			if errors.Is(err, io.EOF) {
-				break
-			}
-			if err != nil {
-				return nil, err
-			}
-			if len(out) > n {
-				return nil, fmt.Errorf("more than %d values", n)
-			}
-		}
-		parquet.Release(page)
+		return err
 	}
-	if len(out) != n {
-		return nil, fmt.Errorf("%d values for %d rows", len(out), n)
+	parquet.Release(c.page)
+	if c.page, err = c.pages.ReadPage(); err != nil {
+		c.page = nil
+		return err
 	}
-	return out, nil
+	c.values = c.page.Values()
+	return nil
+}
+
+func (c *columnReader) close() {
+	parquet.Release(c.page)
+	_ = c.pages.Close()
 }
