@@ -191,6 +191,7 @@ func (x *exec) dayEvents(w *scan.Worker, r *rowReader, d *dayData, sel *selectio
 			return 0, err
 		}
 		x.counters.rows.Add(int64(len(keys.K)))
+		refs = slices.Grow(refs, len(keys.K))
 		for j, k := range keys.K {
 			refs = append(refs, eventRef{segment.KeyTime(k, d.day), uint32(i), keys.Row[j], segment.KeyPerson(k)})
 		}

@@ -475,7 +475,15 @@ func plural(n int64, unit string) string {
 
 // ranges divides the persons among the workers, with about the same number of rows each.
 func (x *exec) ranges(days []dayData, sels ...*selection) ([]scan.Persons, error) {
-	return x.split(x.e.limits.Workers, days, sels...)
+	return x.split(x.rangesByDay(days, sels...), days, sels...)
+}
+
+// keysPerRow is how many keys take as much memory as one of Limits.Rows.
+const keysPerRow = 4
+
+// rangesByDay returns the number of ranges with which all workers are busy, and each can hold the keys of a day in memory.
+func (x *exec) rangesByDay(days []dayData, sels ...*selection) int {
+	return max(x.e.limits.Workers, rowsOfLargest(days, sels...)/max(keysPerRow*x.e.limits.Rows, 1)+1)
 }
 
 // gatherRanges divides the persons so that a worker can hold the events of a range in memory.
@@ -498,6 +506,14 @@ func rowsOf(days []dayData, sels ...*selection) int {
 				}
 			}
 		}
+	}
+	return rows
+}
+
+// rowsOfLargest is rowsOf for the day that has most.
+func rowsOfLargest(days []dayData, sels ...*selection) (rows int) {
+	for d := range days {
+		rows = max(rows, rowsOf(days[d:d+1], sels...))
 	}
 	return rows
 }

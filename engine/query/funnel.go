@@ -166,7 +166,7 @@ func (x *exec) funnelRanges(days []dayData, walk *funnelWalk, strategy funnelStr
 	switch {
 	case strategy.kind == sweepSteps:
 		cells := x.units.Persons() * len(walk.sels)
-		return x.split(max(x.e.limits.Workers, cells/funnelCells+1), days, walk.sels...)
+		return x.split(max(x.rangesByDay(days, walk.sels...), cells/funnelCells+1), days, walk.sels...)
 	case walk.everything():
 		return x.gatherRanges(days, &selection{alts: []alternative{{any: true}}})
 	}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"reflect"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -39,11 +40,22 @@ type Limits struct {
 	Workers int   // goroutines; default GOMAXPROCS
 }
 
-// DefaultLimits returns the documented limits.
-func DefaultLimits() Limits {
+// DefaultLimits returns the documented limits. Queries and their caches each get a part of the memory that the Go runtime is allowed to use.
+func DefaultLimits() Limits { return limitsFor(debug.SetMemoryLimit(-1), runtime.GOMAXPROCS(0)) }
+
+// limitsFor returns the limits of a process with so many bytes of memory.
+func limitsFor(memory int64, workers int) Limits {
+	const (
+		part       = 4   // of the memory: for a query, and for all caches
+		rowBytes   = 160 // in all buffers of a worker, for paths
+		caches     = 2 + mergedCacheFactor
+		fewestRows = 128 << 10 // with fewer, neighbouring ranges of persons decode too many blocks twice
+		mostRows   = 1 << 20
+	)
 	return Limits{
-		Buckets: 20_000, Groups: 1_000_000, Bytes: 1 << 30, Cache: 32 << 20, Rows: 1 << 20,
-		Workers: runtime.GOMAXPROCS(0),
+		Buckets: 20_000, Groups: 1_000_000, Bytes: 1 << 30, Workers: workers,
+		Cache: min(memory/part/caches, 32<<20),
+		Rows:  int(min(max(memory/part/rowBytes/int64(workers), fewestRows), mostRows)),
 	}
 }
 

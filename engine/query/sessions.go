@@ -266,11 +266,7 @@ type sessionPart struct {
 func (x *exec) sessionsByPerson(b *timeBuckets, days []dayData, sel *selection, conditions *sessionConditions,
 	times scan.Times,
 ) ([]sessionPart, error) {
-	largest := 0 // a worker holds the rows of one day
-	for d := range days {
-		largest = max(largest, rowsOf(days[d:d+1], sel))
-	}
-	ranges, err := x.split(max(x.e.limits.Workers, x.timelinesFor(largest)), days, sel)
+	ranges, err := x.split(max(x.e.limits.Workers, x.timelinesFor(rowsOfLargest(days, sel))), days, sel) // a worker holds the rows of one day
 	if err != nil {
 		return nil, err
 	}
