@@ -90,6 +90,19 @@ func (l *state) persons() *Identity { return &Identity{l.identity, l.identity.Sn
 // of the memtable share one.
 func IsFile(r *segment.Reader) bool { return r.Name() != inMemoryName }
 
+// Since returns the part of the view that can have the events of log entries after an index: the memtable and the newer files.
+// It is valid as long as v, and must not be released.
+func (v *View) Since(index uint64) *View {
+	part := *v
+	part.Segments = nil
+	for _, s := range v.Segments {
+		if !IsFile(s) || s.Meta().LastIndex > index {
+			part.Segments = append(part.Segments, s)
+		}
+	}
+	return &part
+}
+
 // begin notes how far db is, and holds its files. The caller holds db.mem.
 func (v *View) begin(db *DB) *state {
 	l := db.state()

@@ -143,10 +143,7 @@ func newFeedReader(limit int, after, upTo int64) *feedReader {
 func (r *feedReader) fresh(e *Engine, view *engine.View, index uint64) (fresh *engine.View, last int64, err error) {
 	some := *view
 	some.Segments = nil
-	for _, s := range view.Segments {
-		if engine.IsFile(s) && s.Meta().LastIndex <= index {
-			continue
-		}
+	for _, s := range view.Since(index).Segments {
 		arrivals, err := e.arrivals.of(s)
 		if err != nil {
 			return nil, 0, err

@@ -73,7 +73,11 @@ func (t *Archive) appendTo(ctx context.Context, view *engine.View, d *Day, day i
 	if err != nil {
 		return err
 	}
-	file, err := t.writeLate(ctx, since(view, d.Through), day, d.Received, d, func(row *event.Row) bool {
+	newer := view
+	if d.Through > 0 && d.Through <= view.AppliedIndex { // otherwise the files follow another log
+		newer = view.Since(d.Through)
+	}
+	file, err := t.writeLate(ctx, newer, day, d.Received, d, func(row *event.Row) bool {
 		all.add(row)
 		return true
 	})
@@ -97,21 +101,6 @@ func (t *Archive) appendTo(ctx context.Context, view *engine.View, d *Day, day i
 	all.describe(d)
 	d.Through = view.AppliedIndex
 	return t.commit(ctx, day, d, routine)
-}
-
-// since returns the part of a view that can have the events of log entries after an index. It is valid as long as view.
-func since(view *engine.View, index uint64) *engine.View {
-	if index == 0 || index > view.AppliedIndex {
-		return view
-	}
-	part := *view
-	part.Segments = nil
-	for _, s := range view.Segments {
-		if !engine.IsFile(s) || s.Meta().LastIndex > index {
-			part.Segments = append(part.Segments, s)
-		}
-	}
-	return &part
 }
 
 // writeLate writes the wanted events of a day that were received after a time to a local file. It returns nil if there are none.

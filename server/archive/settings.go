@@ -1,9 +1,9 @@
 package archive
 
 import (
-	"bufio"
 	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -237,31 +237,24 @@ func (g *Governance) names(key string) bool {
 func (t *Archive) part(ctx context.Context, name, suffix string, write func(io.Writer) (int64, error),
 	have Part,
 ) (p Part, err error) {
-	file, path, err := t.shop.create()
+	file, err := t.shop.write(write)
 	if err != nil {
 		return p, err
 	}
-	defer func() {
-		_ = file.Close()
-		_ = t.shop.fs.Remove(path)
-	}()
+	defer file.drop()
+	plainSum, err := hex.DecodeString(file.SHA256)
+	if err != nil {
+		return p, err
+	}
+	stored, size, err := t.opts.Keys.seal(file.content, file.Bytes, plainSum)
+	if err != nil {
+		return p, err
+	}
 	h := newHash()
-	buf := bufio.NewWriterSize(file, outputBytes)
-	if p.Rows, err = write(io.MultiWriter(buf, h)); err != nil {
-		return p, err
-	}
-	if err := buf.Flush(); err != nil {
-		return p, err
-	}
-	stored, size, err := t.opts.Keys.seal(file, file.Size(), h.Sum(nil))
-	if err != nil {
-		return p, err
-	}
-	h.Reset()
 	if _, err := io.Copy(h, io.NewSectionReader(stored, 0, size)); err != nil {
 		return p, err
 	}
-	p.Bytes, p.SHA256 = size, string(hexSum(h))
+	p = Part{Rows: file.Rows, Bytes: size, SHA256: string(hexSum(h))}
 	p.Key = governanceDir + name + p.SHA256[:shaInName] + suffix
 	if p == have {
 		return p, nil
