@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -125,6 +126,27 @@ func bombs(t testing.TB) map[string][]byte {
 	change("a page before the file", func(m *format.FileMetaData) { m.RowGroups[0].Columns[0].MetaData.DataPageOffset = -8 })
 	change("a page behind the file", func(m *format.FileMetaData) { m.RowGroups[0].Columns[0].MetaData.DataPageOffset = 1 << 50 })
 	change("fewer columns", func(m *format.FileMetaData) { m.RowGroups[0].Columns = m.RowGroups[0].Columns[:2] })
+	// hide puts a copy of the first column and a huge page behind the data. f gets their offsets.
+	hide := func(name string, f func(m *format.ColumnMetaData, copied, huge, end int64)) {
+		b := orders(t, 100, parquet.Compression(&parquet.Zstd))
+		file, err := parquet.OpenFile(bytes.NewReader(b), int64(len(b)))
+		require.NoError(t, err)
+		m := *file.Metadata()
+		column := &m.RowGroups[0].Columns[0].MetaData
+		page, err := thrift.Marshal(&thrift.CompactProtocol{}, &format.PageHeader{Type: format.DataPage, CompressedPageSize: 1 << 30, UncompressedPageSize: 1 << 30})
+		require.NoError(t, err)
+		copied := int64(len(b))
+		more := slices.Concat(b, b[4:][:column.TotalCompressedSize], page, make([]byte, column.TotalCompressedSize), b[len(b)-8:])
+		clear(more[len(more)-8:][:4]) // it has no footer yet
+		huge := copied + column.TotalCompressedSize
+		f(column, copied, huge, huge+int64(len(page)))
+		out[name] = withFooter(t, more, &m)
+	}
+	hide("a page after the last value", func(m *format.ColumnMetaData, copied, _, end int64) {
+		m.DataPageOffset = copied
+		m.TotalCompressedSize = end - copied
+	})
+	hide("a dictionary after the data", func(m *format.ColumnMetaData, _, huge, _ int64) { m.DictionaryPageOffset = huge })
 	return out
 }
 

@@ -283,7 +283,7 @@ func guardColumn(in io.ReaderAt, size int64, m *format.ColumnMetaData, levels ma
 	rows int64,
 ) (largest int64, err error) {
 	at := m.DataPageOffset
-	if d := m.DictionaryPageOffset; d != 0 && d < at {
+	if d := m.DictionaryPageOffset; d != 0 { // where the library begins, wherever that is
 		at = d
 	}
 	end := at + m.TotalCompressedSize
@@ -296,7 +296,7 @@ func guardColumn(in io.ReaderAt, size int64, m *format.ColumnMetaData, levels ma
 	}
 	lists := rowLengths{}
 	seen := int64(0)
-	for at < end && seen < m.NumValues {
+	for at < end { // the library also reads pages after the last value
 		head := make([]byte, min(maxPageHeader, end-at))
 		if _, err := in.ReadAt(head, at); err != nil && !errors.Is(err, io.EOF) {
 			return 0, err

@@ -46,8 +46,16 @@ func (k Keys) Each(in io.ReaderAt, size int64, f func(*Event) error) error {
 		names = append(names, BelongsToColumn)
 	}
 	for _, name := range names {
-		if _, ok := at[name]; !ok {
+		i, ok := at[name]
+		if !ok {
 			return fmt.Errorf("%w: column %s is missing", ErrForeign, name)
+		}
+		kind := parquet.ByteArray
+		if name == TimeColumn || name == receivedAtColumn {
+			kind = parquet.Int64
+		}
+		if file.Schema().Fields()[i].Type().Kind() != kind {
+			return fmt.Errorf("%w: column %s has another type", ErrForeign, name)
 		}
 	}
 	for _, group := range file.RowGroups() {
