@@ -6,6 +6,7 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -30,7 +31,6 @@ var ordinary = map[string]bool{
 	"failed to make requestVote RPC":                    true,
 	"rejecting pre-vote request since we have a leader": true,
 	"failed to get previous log":                        true, // a follower that lags behind
-	"failed to finalize snapshot":                       true, // at each offer during a state transfer, which logs its own errors
 }
 
 func level(l hclog.Level, msg string) slog.Level {
@@ -47,6 +47,9 @@ func level(l hclog.Level, msg string) slog.Level {
 
 func (g *logger) Log(l hclog.Level, msg string, args ...any) {
 	to := level(l, msg)
+	if slices.ContainsFunc(args, func(a any) bool { err, _ := a.(error); return isInstalling(err) }) {
+		to = slog.LevelDebug // it repeats each second of a state transfer, which has its own messages
+	}
 	if !g.l.Enabled(context.Background(), to) {
 		return
 	}

@@ -47,9 +47,8 @@ type StateTransfer interface {
 }
 
 var (
-	errInstall = errors.New("this node needs log entries that no longer exist; set it up again from a backup of the leader's data directory")
-	// Leaders recognize errInstalling by its text.
-	errInstalling = errors.New("receiving the leader's state; the snapshot will be accepted after that")
+	errInstall    = errors.New("this node needs log entries that no longer exist; set it up again from a backup of the leader's data directory")
+	errInstalling = errors.New("receiving the leader's state; the snapshot will be accepted after that") // see isInstalling
 )
 
 // stateTransfers tracks the transfers to this node.
@@ -99,30 +98,45 @@ const (
 	maxOfferPause   = time.Second
 	// maxOfferTime is how long the same snapshot is offered. The library then takes the newest one.
 	maxOfferTime = time.Minute
+	// nextOfferTime is longer than the library's longest pause before that.
+	nextOfferTime = 15 * time.Second
+	// catchUpTime is how long a follower that has accepted a snapshot has for reading the log after it.
+	catchUpTime = time.Minute
 )
 
-// offerSnapshot calls send again and again while the follower is receiving the state, and keeps the log after the snapshot meanwhile.
+// offerSnapshot calls send again and again while the follower is receiving the state. It keeps the log after the snapshot until the
+// follower has had time to read it.
 //
 // The library would wait for up to 10 s and then send its newest snapshot. On a busy leader, that one is newer than the state that the
 // follower has just received, so the follower would start over for ever.
 func (n *Node) offerSnapshot(term uint64, send func() error) error {
-	defer n.HoldLog()()
+	release := n.HoldLog()
+	err := send()
 	began := time.Now()
-	for pause := firstOfferPause; ; pause = min(2*pause, maxOfferPause) {
-		err := send()
-		isReceiving := err != nil && strings.Contains(err.Error(), errInstalling.Error())
-		if !isReceiving || time.Since(began) > maxOfferTime {
-			return err
-		}
+	for pause := firstOfferPause; isInstalling(err) && time.Since(began) < maxOfferTime; pause = min(2*pause, maxOfferPause) {
 		select {
 		case <-time.After(pause):
 		case <-n.ctx.Done():
-			return err
 		}
-		if !n.leadsIn(term) {
-			return err
+		if n.ctx.Err() != nil || !n.leadsIn(term) {
+			break
 		}
+		err = send()
 	}
+	switch {
+	case err == nil:
+		time.AfterFunc(catchUpTime, release)
+	case isInstalling(err):
+		time.AfterFunc(nextOfferTime, release)
+	default:
+		release()
+	}
+	return err
+}
+
+// isInstalling reports whether an error is errInstalling, also if it has come over the network as a text.
+func isInstalling(err error) bool {
+	return err != nil && strings.Contains(err.Error(), errInstalling.Error())
 }
 
 func (n *Node) leadsIn(term uint64) bool {

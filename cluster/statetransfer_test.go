@@ -212,6 +212,8 @@ func TestAFollowerCatchesUpWithALeaderThatIsDueACheckpointDuringEveryTransfer(t 
 	}
 	g.join(2)
 	require.Eventually(t, func() bool { return g.nodes[2].Status().CheckpointIndex > 100 }, 30*time.Second, time.Millisecond)
+	assert.Never(t, func() bool { return leader.Status().CheckpointIndex > g.nodes[2].Status().CheckpointIndex }, 2*watchEvery, 10*time.Millisecond,
+		"a slow follower would still be reading the log")
 	g.requireEqual(t)
 	require.Equal(t, 1, g.nodes[2].Status().Install.Done)
 }

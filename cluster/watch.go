@@ -105,6 +105,7 @@ func (n *Node) watch() {
 			if _, id := n.raft.LeaderWithID(); id != "" && n.caughtUp() && target.reached(n, &checks) {
 				n.readiness.set(true)
 				if n.cfg.Installer != nil && !n.takeover.running.Load() {
+					n.takeover.unreported.Store(nil)
 					n.cfg.Installer.Settled()
 				}
 			}
