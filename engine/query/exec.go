@@ -605,6 +605,23 @@ func (x *exec) parallel(ranges []scan.Persons, f func(i int, w *scan.Worker) err
 	return nil
 }
 
+// shares returns how many workers inShares has for some ranges.
+func (x *exec) shares(ranges []scan.Persons) int { return min(len(ranges), max(x.e.limits.Workers, 1)) }
+
+// inShares is parallel for results that are too large to keep one for each range. Each worker gets a share of neighbouring ranges,
+// always the same ones, and calls f with them in order.
+func (x *exec) inShares(ranges []scan.Persons, f func(share int, w *scan.Worker) error) error {
+	shares := x.shares(ranges)
+	return x.parallel(make([]scan.Persons, shares), func(share int, w *scan.Worker) error {
+		for _, r := range ranges[share*len(ranges)/shares : (share+1)*len(ranges)/shares] {
+			if err := f(share, w.For(r, x.units)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // rest lets others use the processor, such as requests with events, which need it for microseconds. Without it, they would wait
 // for 10 ms at each step. It returns an error if the query was cancelled.
 func (x *exec) rest() error {

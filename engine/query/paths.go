@@ -152,12 +152,17 @@ func (x *exec) paths() (Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	parts := make([]*pathWalk, len(ranges))
-	err = x.parallel(ranges, func(i int, w *scan.Worker) error {
+	parts := make([]*pathWalk, x.shares(ranges))
+	gathers := make([]*scan.Gather, len(parts))
+	for i := range parts {
 		part := walk
 		parts[i] = &part
-		g := part.begin()
-		return x.eachPerson(w, days, sels, times, g, func(person uint32, events []kernel.Event) error {
+		gathers[i] = part.begin()
+	}
+	err = x.inShares(ranges, func(share int, w *scan.Worker) error {
+		part := parts[share]
+		g := *gathers[share] // without the events of earlier ranges
+		return x.eachPerson(w, days, sels, times, &g, func(person uint32, events []kernel.Event) error {
 			kernel.EachSession(events, p.Gap, func(session []kernel.Event) {
 				if x.beginsInRange(session[0].Time) {
 					part.session(session, person)
@@ -172,7 +177,7 @@ func (x *exec) paths() (Result, error) {
 	return x.pathsResult(parts), nil
 }
 
-// pathWalk counts the paths of one range of persons.
+// pathWalk counts the paths of the persons of one worker.
 type pathWalk struct {
 	x              *exec
 	fromBit, toBit uint64 // of kernel.Event.Steps; 0 without the clause

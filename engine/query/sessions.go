@@ -270,10 +270,12 @@ func (x *exec) sessionsByPerson(b *timeBuckets, days []dayData, sel *selection, 
 	if err != nil {
 		return nil, err
 	}
-	parts := make([]sessionPart, len(ranges))
-	return parts, x.parallel(ranges, func(i int, w *scan.Worker) error {
-		p := &parts[i]
-		p.groups = scan.NewTuples(len(x.q.By))
+	parts := make([]sessionPart, x.shares(ranges))
+	for i := range parts {
+		parts[i].groups = scan.NewTuples(len(x.q.By))
+	}
+	return parts, x.inShares(ranges, func(share int, w *scan.Worker) error {
+		p := &parts[share]
 		add := func(s *kernel.Session) {
 			if !x.beginsInRange(s.Start) {
 				return
