@@ -18,6 +18,9 @@ const (
 
 // getPprof returns a profile of this process for "go tool pprof". It has the names of functions, and no data.
 func (s *Server) getPprof(ctx *fasthttp.RequestCtx, to target) (err error) {
+	if s.opts.Project != "" {
+		return api.Fail(http.StatusForbidden, "forbidden", "a profile shows the work of all projects; ask for it in the default project")
+	}
 	switch to.param {
 	case "heap", "goroutine":
 		err = pprof.Lookup(to.param).WriteTo(ctx, 0)
@@ -41,7 +44,7 @@ func (s *Server) profileCPU(ctx *fasthttp.RequestCtx) error {
 		}
 	}
 	if err := pprof.StartCPUProfile(ctx); err != nil {
-		return api.Fail(http.StatusTooManyRequests, "busy", "a CPU profile is being recorded already")
+		return api.Fail(http.StatusTooManyRequests, "busy", "a CPU profile is being recorded already, by another request or for --cpu-profile")
 	}
 	defer pprof.StopCPUProfile()
 	work, stop := s.whilePresent(ctx, time.Duration(seconds)*time.Second)

@@ -2069,10 +2069,10 @@ paths:
     get:
       operationId: getPprof
       summary: Profile the server
-      description: Needs an admin key. Shows what uses memory or CPU in this process. A profile has the names of functions, and none of your data.
+      description: Needs an admin key of the default project. Shows what uses memory or CPU in this process. A profile has the names of functions, and none of your data.
       parameters:
         - {name: kind, in: path, required: true, schema: {enum: [heap, cpu, goroutine]}}
-        - {name: seconds, in: query, description: "How long to record a CPU profile.", schema: {type: integer, minimum: 1, maximum: 60, default: 10}}
+        - {name: seconds, in: query, description: "How long to record a CPU profile: 10 by default, 60 at most.", schema: {type: integer, minimum: 1, maximum: 60, default: 10}}
       responses:
         "200": {description: "The profile, for go tool pprof.", content: {application/octet-stream: {}}}
         default: {$ref: "#/components/responses/Failure"}
