@@ -5,7 +5,6 @@ import (
 	"io"
 
 	"github.com/parquet-go/parquet-go"
-	"github.com/parquet-go/parquet-go/compress/zstd"
 )
 
 // Person is an id or the traits of a person. A file of persons has these columns:
@@ -30,7 +29,7 @@ type PersonWriter struct {
 // NewPersonWriter starts a file.
 func NewPersonWriter(out io.Writer, keys Keys) *PersonWriter {
 	return &PersonWriter{w: parquet.NewGenericWriter[Person](out,
-		parquet.Compression(&zstd.Codec{Level: zstd.SpeedDefault}), parquet.MaxRowsPerRowGroup(groupRows),
+		parquet.Compression(codec), parquet.MaxRowsPerRowGroup(groupRows),
 		parquet.CreatedBy(createdBy, "1", ""), keys.writing())}
 }
 

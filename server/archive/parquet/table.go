@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/parquet-go/parquet-go"
-	"github.com/parquet-go/parquet-go/compress/zstd"
 )
 
 // TableColumn is a column of doubles, times or texts.
@@ -64,7 +63,7 @@ func (k Keys) NewTable(out io.Writer, columns []Column) *Table {
 		group.Group[c.Name] = parquet.Optional(node)
 		group.names = append(group.names, c.Name)
 	}
-	w := parquet.NewGenericWriter[any](out, parquet.NewSchema("table", group), parquet.Compression(&zstd.Codec{Level: zstd.SpeedDefault}),
+	w := parquet.NewGenericWriter[any](out, parquet.NewSchema("table", group), parquet.Compression(codec),
 		parquet.MaxRowsPerRowGroup(groupRows), parquet.CreatedBy(createdBy, "1", ""), k.writing())
 	return &Table{columns: columns, w: w, row: make(parquet.Row, len(columns))}
 }
@@ -165,7 +164,7 @@ func (j *Joined) Add(table []byte) error {
 	}
 	if j.w == nil {
 		j.schema = file.Schema().String()
-		j.w = parquet.NewGenericWriter[any](j.out, file.Schema(), parquet.Compression(&zstd.Codec{Level: zstd.SpeedDefault}),
+		j.w = parquet.NewGenericWriter[any](j.out, file.Schema(), parquet.Compression(codec),
 			parquet.CreatedBy(createdBy, "1", ""))
 	}
 	if schema := file.Schema().String(); schema != j.schema {

@@ -5,7 +5,6 @@ import (
 	"io"
 
 	"github.com/parquet-go/parquet-go"
-	"github.com/parquet-go/parquet-go/compress/zstd"
 
 	"spoor/engine/event"
 	"spoor/segment/batch"
@@ -35,7 +34,7 @@ type Writer struct {
 // NewWriter starts a file.
 func NewWriter(out io.Writer, s *Schema, keys Keys) *Writer {
 	return &Writer{s: s, row: make(parquet.Row, s.n), w: parquet.NewGenericWriter[any](out, s.schema,
-		parquet.Compression(&zstd.Codec{Level: zstd.SpeedDefault}),
+		parquet.Compression(codec),
 		parquet.PageBufferSize(pageBytes),
 		parquet.MaxRowsPerRowGroup(groupRows),
 		parquet.DataPageStatistics(true),
