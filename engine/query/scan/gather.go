@@ -116,7 +116,11 @@ func (g *Gather) Add(w *Worker, files []StepFile, times Times) (int, error) {
 	day.next = 0
 	runs := day.runs[:0]
 	if cap(g.arena)-len(g.arena) < len(keys) { // earlier days keep the old one
-		g.arena = make([]kernel.Event, 0, cap(g.arena)*3/2+len(keys))
+		size := cap(g.arena)*3/2 + len(keys)
+		if len(g.arena) == 0 { // most likely, a range is just a bit larger than the last one
+			size = len(keys) + len(keys)/8
+		}
+		g.arena = make([]kernel.Event, 0, size)
 	}
 	events := g.arena[len(g.arena):][:len(keys)]
 	n := 0
