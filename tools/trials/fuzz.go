@@ -124,11 +124,16 @@ func (f *fuzzer) run(ctx context.Context, o *options) error {
 	return nil
 }
 
-func (f *fuzzer) call(ctx context.Context, r *rand.Rand, method, path, body string) error {
-	limit := hangsAfter
+// timeFor returns how long a request may take before it counts as hanging.
+func timeFor(path string) time.Duration {
 	if strings.HasPrefix(path, "/api/admin/") || strings.HasPrefix(path, "/api/events/export") {
-		limit = maintenanceHangsAfter
+		return maintenanceHangsAfter
 	}
+	return hangsAfter
+}
+
+func (f *fuzzer) call(ctx context.Context, r *rand.Rand, method, path, body string) error {
+	limit := timeFor(path)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	kind := "text/plain"

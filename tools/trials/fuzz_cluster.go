@@ -184,6 +184,7 @@ func (g *guest) call(ctx context.Context, m *machine, p peerCall) ([]byte, error
 		return nil, err
 	}
 	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(timeFor(p.path)))
 	_, _ = c.Write(p.bytes()) // reading fails, too
 	response, err := http.ReadResponse(bufio.NewReader(c), nil)
 	if err != nil {
