@@ -63,7 +63,7 @@ func readOptions(steps string) (o options) {
 	flag.IntVar(&o.kills, "kills", 0, "kill the nodes of one cluster this many times")
 	flag.DurationVar(&o.outage, "outage", 0, "take the object store away from one cluster for this time")
 	flag.DurationVar(&o.soak, "soak", 0, "send mixed traffic to one cluster for this time, and measure what it needs")
-	flag.IntVar(&o.visits, "visits", 25, "most visits per second with -soak, of 12 events each")
+	flag.IntVar(&o.visits, "visits", 60, "most visits per second with -soak, of 12 events each")
 	flag.IntVar(&o.gigabytes, "gigabytes", 0, "load this much data into a server with 512 MiB of memory")
 	flag.BoolVar(&o.attack, "attack", false, "try known attacks on a server")
 	flag.DurationVar(&o.fuzz, "fuzz", 0, "send malformed input to every port for this time")
