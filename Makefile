@@ -22,7 +22,7 @@ PLAINTEST    = $(GO) test -p $(P) -timeout $(TESTTIMEOUT) $(TESTFLAGS)
 TEST         = $(if $(RACE),CGO_ENABLED=1) $(PLAINTEST) $(RACE)
 # Tested without -race, which takes them several times as long: what runs at the same time there is tested in the packages below.
 # engine/query runs twice: with -race on a few random stores, without it on all of them.
-NORACE       = ^spoor/(tools|bench)(/|$$)|^spoor/engine/query/(oracle|parser|sql)(/|$$)|^spoor/cluster/datadir$$|^spoor/server/archive(/parquet)?$$|^spoor/internal/workload$$
+NORACE       = ^spoor/(tools|bench)(/|$$)|^spoor/engine/query/(oracle|parser|sql)(/|$$)|^spoor/cluster/datadir$$|^spoor/server/archive(/parquet)?$$|^spoor/internal/(archtest|workload)$$
 
 FUZZTIME ?= 10s
 SOAKTIME ?= 3600
