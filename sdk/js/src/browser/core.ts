@@ -66,7 +66,6 @@ export interface Client {
 }
 
 const DAY = 86_400_000;
-const MAX_EVENT = 512 << 10; // bytes of JSON; a larger event would empty the queue in localStorage
 const MAX_HELD = 100;
 const MAX_UNSETTLED = 200; // events for the beacon
 
@@ -197,7 +196,8 @@ export function init(options: Options, parts: Parts = {}): Client {
       gpc: (navigator as { globalPrivacyControl?: boolean }).globalPrivacyControl || undefined,
       ...o.context,
     };
-    const json = writeEvent({ name: event, properties, traits, options, userId, anonymousId, context }, id, at, o, MAX_EVENT);
+    const maxEvent = 512 << 10; // bytes of JSON; a larger event would empty the queue in localStorage
+    const json = writeEvent({ name: event, properties, traits, options, userId, anonymousId, context }, id, at, o, maxEvent);
     if (json) {
       const item: Item = [id, json];
       if (verdict) {

@@ -1,8 +1,5 @@
 import { type CommonOptions, type EventOptions, IDENTIFY, type Members, type Plugin, type SpoorEvent } from "./api.js";
 
-/** Longest identify call that a server takes, in bytes of JSON. */
-const MAX_CALL = 128 << 10;
-
 /** Writes JSON. Half a surrogate pair, which no server takes, becomes U+FFFD. */
 export function toJSON(value: unknown): string {
   const json = JSON.stringify(value);
@@ -26,6 +23,7 @@ export interface Draft {
  * can never be stored, of which onDead is told. maxEvent is in bytes of JSON.
  */
 export function writeEvent<C>(d: Draft, id: string, now: number, o: CommonOptions<C>, maxEvent: number): string | undefined {
+  const maxCall = 128 << 10; // the longest identify call that a server takes, in bytes of JSON
   const options = d.options || {};
   const eventId = options.eventId || id;
   let event: SpoorEvent | undefined;
@@ -65,7 +63,7 @@ export function writeEvent<C>(d: Draft, id: string, now: number, o: CommonOption
       ? "no name"
       : !userId && !anonymousId
         ? "neither userId nor anonymousId"
-        : json.length > (call ? MAX_CALL : maxEvent)
+        : json.length > (call ? maxCall : maxEvent)
           ? "too large"
           : "";
     if (!problem) {
