@@ -589,7 +589,7 @@ func (x *exec) parallel(ranges []scan.Persons, f func(i int, w *scan.Worker) err
 	}
 	before := x.counters.rows.Load()
 	x.rec.Stage("prepare", 0, 0)
-	workers := min(len(ranges), max(x.e.limits.Workers, 1))
+	workers := x.shares(ranges)
 	var wg sync.WaitGroup
 	for range workers - 1 {
 		wg.Go(work)
@@ -605,7 +605,7 @@ func (x *exec) parallel(ranges []scan.Persons, f func(i int, w *scan.Worker) err
 	return nil
 }
 
-// shares returns how many workers inShares has for some ranges.
+// shares returns how many workers share some ranges.
 func (x *exec) shares(ranges []scan.Persons) int { return min(len(ranges), max(x.e.limits.Workers, 1)) }
 
 // inShares is parallel for results that are too large to keep one for each range. Each worker gets a share of neighbouring ranges,

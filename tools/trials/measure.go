@@ -54,14 +54,14 @@ func (m *machine) measure(ctx context.Context, now *measure) error {
 
 // keepLargestHeap saves a heap profile whenever the server needs more memory than before, as evidence in case it is killed.
 func (m *machine) keepLargestHeap(ctx context.Context) {
-	var most float64
+	most := m.peakMemory()
 	for ; ctx.Err() == nil; pause(ctx, time.Second) {
-		var now measure
-		if m.measure(ctx, &now) != nil || now.memory <= most {
+		peak := m.peakMemory()
+		if peak <= most {
 			continue
 		}
 		if profile, err := m.ask(ctx, http.MethodGet, "/api/admin/pprof/heap", ""); err == nil {
-			most = now.memory
+			most = peak
 			_ = os.WriteFile(filepath.Join(m.dir, "heap.pprof"), profile, 0o644)
 		}
 	}
