@@ -10,7 +10,7 @@ import (
 // codec compresses the pages of all files. The library's own would take 16 MB for each open file and processor.
 var codec = &pageCodec{}
 
-// pageCodec is zstd that looks back no further than a page is long. It is safe for concurrent use.
+// pageCodec is zstd that looks back no further than two pages are long. It is safe for concurrent use.
 type pageCodec struct {
 	parquetzstd.Codec
 	encoders sync.Pool // of *zstd.Encoder

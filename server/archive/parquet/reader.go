@@ -70,7 +70,7 @@ func (k Keys) Each(in io.ReaderAt, size int64, f func(*Event) error) error {
 		for i, name := range names {
 			chunks[i] = group.ColumnChunks()[at[name]]
 		}
-		if err := eachInGroup(chunks, n, f); err != nil {
+		if err := eachInGroup(chunks, names, n, f); err != nil {
 			return err
 		}
 	}
@@ -78,7 +78,7 @@ func (k Keys) Each(in io.ReaderAt, size int64, f func(*Event) error) error {
 }
 
 // eachInGroup calls f with the events of a row group. The columns are in the order of the fields of Event; the last may be missing.
-func eachInGroup(chunks []parquet.ColumnChunk, rows int64, f func(*Event) error) error {
+func eachInGroup(chunks []parquet.ColumnChunk, names []string, rows int64, f func(*Event) error) error {
 	columns := make([]columnReader, len(chunks))
 	for i, chunk := range chunks {
 		columns[i].pages = chunk.Pages()
@@ -90,10 +90,10 @@ func eachInGroup(chunks []parquet.ColumnChunk, rows int64, f func(*Event) error)
 			v, err := columns[i].next()
 			hasEnded := errors.Is(err, io.EOF)
 			if err != nil && !hasEnded {
-				return fmt.Errorf("read Parquet: %w", err)
+				return fmt.Errorf("read column %s of Parquet: %w", names[i], err)
 			}
 			if hasEnded != (row == rows) {
-				return fmt.Errorf("read Parquet: a column does not have the %d rows of its row group", rows)
+				return fmt.Errorf("read column %s of Parquet: it does not have the %d rows of its row group", names[i], rows)
 			}
 			values[i] = v
 		}
