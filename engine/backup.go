@@ -49,20 +49,29 @@ var ErrOtherBackup = errors.New("wrong directory")
 // once from dst; new files are fully verified. Corrupt files of an earlier backup are replaced. If
 // Backup fails, an earlier backup in dir remains valid.
 func (db *DB) Backup(ctx context.Context, dst vfs.FS, dir string, progress Progress) (*BackupReport, error) {
-	return db.BackupErased(ctx, dst, dir, nil, progress)
+	return db.BackupWith(ctx, dst, dir, BackupOptions{Progress: progress})
 }
 
-// BackupErased is Backup with the deletions that the store has applied, or nil. If its files have no data of them any more, EraseBackup does
-// not need to open the backup.
-func (db *DB) BackupErased(ctx context.Context, dst vfs.FS, dir string, applied *BackupErasure, progress Progress) (*BackupReport, error) {
-	report, err := db.backup(ctx, dst, dir, applied, progress)
+// BackupOptions are the options of BackupWith. All may be nil.
+type BackupOptions struct {
+	// Erased are the deletions that the store has applied. If its files have no data of them any more, EraseBackup does not need to open
+	// the backup.
+	Erased *BackupErasure
+	// Prepare adds the caller's own files to the directory. It is called while the directory is locked, and only if it may be written to.
+	Prepare  func() error
+	Progress Progress
+}
+
+// BackupWith is Backup with options.
+func (db *DB) BackupWith(ctx context.Context, dst vfs.FS, dir string, o BackupOptions) (*BackupReport, error) {
+	report, err := db.backup(ctx, dst, dir, o)
 	if err != nil {
 		return nil, fmt.Errorf("back up %s to %s: %w", db.dir, dir, err)
 	}
 	return report, nil
 }
 
-func (db *DB) backup(ctx context.Context, dst vfs.FS, dir string, applied *BackupErasure, progress Progress) (*BackupReport, error) {
+func (db *DB) backup(ctx context.Context, dst vfs.FS, dir string, o BackupOptions) (*BackupReport, error) {
 	if path.Clean(dir) == path.Clean(db.dir) && dst == db.fs {
 		return nil, fmt.Errorf("%w: it is the directory of the store", ErrOtherBackup)
 	}
@@ -81,14 +90,19 @@ func (db *DB) backup(ctx context.Context, dst vfs.FS, dir string, applied *Backu
 	if err != nil {
 		return nil, err
 	}
+	if o.Prepare != nil {
+		if err := o.Prepare(); err != nil {
+			return nil, err
+		}
+	}
 	hasData, err := db.hasErasedData()
 	if err != nil {
 		return nil, err
 	}
 	if hasData {
-		applied = nil
+		o.Erased = nil
 	}
-	return db.writeBackup(ctx, dst, dir, backupOrigin{before: before, erasure: applied}, progress)
+	return db.writeBackup(ctx, dst, dir, backupOrigin{before: before, erasure: o.Erased}, o.Progress)
 }
 
 // backupOrigin is what a directory has before a backup is written to it.

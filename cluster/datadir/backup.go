@@ -184,7 +184,7 @@ func (b *Backups) Open(name string) (fsys vfs.FS, keys *encrypted.FileKeys, err 
 		}
 	}
 	if err == nil {
-		err = copyKeys(b.FS, b.DataDir, b.KeysDir)
+		err = shareKeys(b.FS, b.DataDir, b.KeysDir)
 	}
 	if err == nil {
 		keys, err = encrypted.OpenFileKeys(b.FS, b.keysFile(name))
@@ -210,10 +210,15 @@ func (b *Backups) Write(ctx context.Context, db *engine.DB, name string, deletio
 		return nil, err
 	}
 	to := filepath.Join(b.Dir, name)
-	if err := copyKeys(fsys, b.DataDir, to); err != nil {
-		return nil, err
+	report, err := db.BackupWith(ctx, fsys, to, engine.BackupOptions{
+		Erased:   erasureOf(deletions),
+		Prepare:  func() error { return copyKeys(fsys, b.DataDir, to) },
+		Progress: progress,
+	})
+	if errors.Is(err, encrypted.ErrNoKey) {
+		err = fmt.Errorf("%w: %s contains the backup of another node; choose another directory: %w", engine.ErrOtherBackup, to, err)
 	}
-	return db.BackupErased(ctx, fsys, to, erasureOf(deletions), progress)
+	return report, err
 }
 
 // Names returns the names of the backups, also of those that are not complete.

@@ -132,3 +132,15 @@ func copyKeys(fsys vfs.FS, from, to string) error {
 	}
 	return nil
 }
+
+// shareKeys is copyKeys for a directory in which other data directories may have files, too.
+func shareKeys(fsys vfs.FS, from, to string) error {
+	e, ok := fsys.(*encrypted.FS)
+	if !ok || e.SharedKeys() == nil {
+		return nil
+	}
+	if err := encrypted.MergeKeys(e.FS, from, to); err != nil {
+		return fmt.Errorf("copy the keys of %s: %w", from, err)
+	}
+	return nil
+}

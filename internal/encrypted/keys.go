@@ -48,8 +48,10 @@ func (k *Keys) find(id [idBytes]byte) *dataKey {
 type keyFile struct {
 	Version int `json:"version"`
 	// Complete: all files of the directory are encrypted.
-	Complete bool         `json:"complete,omitzero"`
-	Keys     []wrappedKey `json:"keys"` // oldest first
+	Complete bool `json:"complete,omitzero"`
+	// Merged: the keys are from several data directories, which can have different master keys.
+	Merged bool         `json:"merged,omitzero"`
+	Keys   []wrappedKey `json:"keys"` // oldest first
 }
 
 type wrappedKey struct {
@@ -88,7 +90,31 @@ func OpenKeys(ctx context.Context, fsys vfs.FS, dir string, master Master) (*Key
 	if len(stored.Keys) == 0 {
 		return addKey(ctx, fsys, dir, master, stored, &Keys{})
 	}
+	own := slices.DeleteFunc(slices.Clone(stored.Keys), func(w wrappedKey) bool { return w.Master != master.Name() })
+	if stored.Merged && len(own) > 0 {
+		stored.Keys = own
+	}
 	return unwrapAll(ctx, master, stored)
+}
+
+// MergeKeys adds the data keys of one directory to those of another, which is created if necessary. Keys that only to has are kept: files of
+// another data directory need them.
+func MergeKeys(fsys vfs.FS, from, to string) error {
+	added, err := readKeyFile(fsys, from)
+	if err != nil {
+		return err
+	}
+	before, err := readKeyFile(fsys, to)
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(slices.Clone(before.Keys), func(w wrappedKey) bool {
+		return slices.ContainsFunc(added.Keys, func(a wrappedKey) bool { return a.ID == w.ID })
+	})
+	if err := fsys.MkdirAll(to); err != nil {
+		return err
+	}
+	return writeKeyFile(fsys, to, &keyFile{Version: added.Version, Merged: len(others) > 0, Keys: append(others, added.Keys...)})
 }
 
 // RotateKeys adds a data key for new files, and wraps all keys with another master key. It does nothing if they have that one
