@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -195,10 +197,14 @@ func removeReplaced(fsys vfs.FS, dir string, m *manifest) error {
 // earlierBackup returns the files of an earlier backup of the same store in dir.
 func earlierBackup(fsys vfs.FS, dir string, dedupeKey []byte) (map[string]backupFile, error) {
 	old, err := readManifest(fsys, dir)
-	if err != nil {
-		return nil, err
-	}
 	switch {
+	case isDamage(err) && isOwnBackup(fsys, dir, dedupeKey): // all files are written again
+		return nil, nil
+	case isDamage(err):
+		return nil, fmt.Errorf("%w: %s contains a backup that is damaged or encrypted; delete it or choose another directory: %w",
+			ErrOtherBackup, dir, err)
+	case err != nil:
+		return nil, err
 	case old.DedupeKey == nil: // there is none
 		return nil, nil
 	case old.Backup == nil:
@@ -208,6 +214,12 @@ func earlierBackup(fsys vfs.FS, dir string, dedupeKey []byte) (map[string]backup
 			dir)
 	}
 	return filesByName(old), nil
+}
+
+// isOwnBackup reports whether what is left of a damaged manifest shows that dir has a backup of the store with this key.
+func isOwnBackup(fsys vfs.FS, dir string, dedupeKey []byte) bool {
+	text, err := vfs.ReadFile(fsys, path.Join(dir, manifestName))
+	return err == nil && bytes.Contains(text, base64.StdEncoding.AppendEncode(nil, dedupeKey)) && bytes.Contains(text, []byte(`"backup":[`))
 }
 
 func filesByName(m *manifest) map[string]backupFile {

@@ -184,6 +184,29 @@ func TestADamagedBackupIsNotRestored(t *testing.T) {
 	}
 }
 
+func TestABackupReplacesItsOwnDamagedManifest(t *testing.T) {
+	mem := vfs.NewMem()
+	db, other := memStore(t, mem, Options{}), memStore(t, vfs.NewMem(), Options{})
+	s := newScripter(1)
+	s.batch([]testEvent{{id: "1", name: "e", user: "u1", time: scriptStart}})
+	applyEntry(db, s.entries, 0)
+	_, err := db.Backup(t.Context(), mem, "b", nil)
+	require.NoError(t, err)
+	text, err := vfs.ReadFile(mem, "b/"+manifestName)
+	require.NoError(t, err)
+	text[len(text)-1] ^= 1
+	require.NoError(t, vfs.WriteFileAtomic(mem, "b/"+manifestName, text))
+
+	_, err = other.Backup(t.Context(), mem, "b", nil)
+	require.ErrorIs(t, err, ErrOtherBackup)
+	_, err = db.Backup(t.Context(), mem, "b", nil)
+	require.NoError(t, err)
+	_, err = Restore(t.Context(), mem, "b", mem, "restored", nil)
+	require.NoError(t, err)
+	require.NoError(t, other.Close())
+	require.NoError(t, db.Close())
+}
+
 func TestADirectoryThatHoldsSomethingElseIsNotWrittenTo(t *testing.T) {
 	ctx := context.Background()
 	mem := vfs.NewMem()
