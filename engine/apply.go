@@ -57,7 +57,7 @@ const (
 // so a new feature becomes available when the last node is upgraded.
 const (
 	MinEntryVersion = 1
-	MaxEntryVersion = 6
+	MaxEntryVersion = 7
 )
 
 // EntryVersion returns the version of an entry. Unknown entries have a higher version than all
@@ -71,6 +71,9 @@ func EntryVersion(entry []byte) uint32 {
 		var r struct{ Version int }
 		if json.Unmarshal(entry[1:], &r) == nil && r.Version == 0 {
 			return 1
+		}
+		if r.Version == erasure.DeviceVersion {
+			return 7
 		}
 		return 3
 	case entryRetention:

@@ -226,6 +226,32 @@ func TestAnOldConditionKeepsItsMeaning(t *testing.T) {
 	}
 }
 
+func TestAnUnlinkedDeviceTakesItsEventsWithAPlaceholderAlong(t *testing.T) {
+	for version, c := range map[int]struct {
+		entryVersion uint32
+		person       string
+	}{erasure.WhereVersion: {3, "ada"}, erasure.DeviceVersion: {7, "tablet"}} {
+		s := newScripter(9)
+		s.batch([]testEvent{{id: "1", name: "e", user: "kiosk", anon: "tablet", time: scriptStart}})
+		s.entries = append(s.entries, eraseEntry(t, erasure.Request{ID: "er1", Kind: erasure.Unlink, User: "kiosk"}))
+		s.batch([]testEvent{{id: "2", name: "e", user: "ada", anon: "tablet", time: scriptStart}})
+		db := memStore(t, vfs.NewMem(), Options{})
+		for i := range s.entries {
+			applyEntry(db, s.entries, i)
+		}
+		entry := fmt.Appendf([]byte{entryErase}, `{"id":"er2","kind":"unlink","user":"ada","anonymousId":"tablet","at":1,"version":%d}`, version)
+		require.Equal(t, c.entryVersion, EntryVersion(entry))
+		require.NoError(t, db.Apply(db.NextEntry(), entry).Err)
+		v, err := db.View()
+		require.NoError(t, err)
+		rows := rowsIn(t, v)
+		v.Release()
+		require.Equal(t, c.person, rows["1"].person)
+		require.Equal(t, "ada", rows["2"].person)
+		require.NoError(t, db.Close())
+	}
+}
+
 func TestACheckpointBetweenAnErasureAndItsIndexWaitsForNothing(t *testing.T) {
 	ctx := context.Background()
 	db := memStore(t, vfs.NewMem(), Options{})

@@ -208,8 +208,8 @@ func (m *naive) unlink(user, anon string) naiveRecord {
 		}
 	}
 	for id, e := range m.events {
-		if anon == "" && e.user == user && e.anon != "" && e.nobody == "" {
-			e.ofDevice = true
+		if e.user == user && e.anon != "" && e.nobody == "" && (anon == "" || e.anon == anon) {
+			e.ofDevice = anon == "" // with a single device, events that name the user stay
 			m.events[id] = e
 		}
 	}

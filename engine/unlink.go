@@ -29,6 +29,7 @@ func (db *DB) unlink(index uint64, r *erasure.Request, before *View) (*erasure.R
 	if !known {
 		return erasure.NewRecord(r, index, false, 0, nil), nil
 	}
+	unlinked.KeepsAnyUser = r.Version < erasure.DeviceVersion
 	rows, err := db.regrouped(before, &unlinked)
 	if err != nil {
 		return nil, fmt.Errorf("unlink devices: %w", err)
@@ -102,10 +103,7 @@ func (g *regrouping) each(s *segment.Section, keys []uint64, from int, x *segmen
 	g.x.RLock()
 	defer g.x.RUnlock()
 	for i, key := range keys {
-		old := segment.KeyPerson(key)
-		_, hasUser := g.x.User(old, users[i])
-		anon, hasAnon := g.x.Anon(old, anons[i])
-		person, moves := g.x.Regrouped(g.unlinked, hasUser, anon, hasAnon)
+		person, moves := g.x.Regrouped(g.unlinked, segment.KeyPerson(key), users[i], anons[i])
 		f(i, person, moves)
 	}
 	return nil

@@ -68,7 +68,7 @@ type Request struct {
 	Reference string `json:"reference,omitempty"`
 	// At is the time of the request in microseconds since the Unix epoch.
 	At int64 `json:"at"`
-	// Version is what Where means: 0, or WhereVersion. It never changes for a stored request.
+	// Version is what the request means: 0, WhereVersion or DeviceVersion. It never changes for a stored request.
 	Version int `json:"version,omitzero"`
 }
 
@@ -76,12 +76,20 @@ type Request struct {
 // beyond 2^63 were equal if their nearest float64 was.
 const WhereVersion = 2
 
+// DeviceVersion is the version of new requests to unlink a single device. Before it, events of the device stayed with the user if
+// they had any userId, even a placeholder that was unlinked itself.
+const DeviceVersion = 3
+
 // Current returns the request with the current version.
 func (r *Request) Current() *Request {
 	current := *r
-	current.Version = 0
-	if r.Where != "" || r.Kind == Unlink {
+	switch {
+	case r.Kind == Unlink && r.AnonymousID != "":
+		current.Version = DeviceVersion
+	case r.Kind == Unlink || r.Where != "":
 		current.Version = WhereVersion
+	default:
+		current.Version = 0
 	}
 	return &current
 }
@@ -123,8 +131,8 @@ func (r *Request) Check() error {
 		return refuse("fields is empty; name properties.x or context.x")
 	case r.Kind == Events && len(r.Events) == 0 && r.Where == "" && r.From == "" && r.To == "":
 		return refuse("this would delete all events; give event names, a condition or a time range")
-	case r.Version != 0 && r.Version != WhereVersion:
-		return refuse("unknown version %d of the condition", r.Version)
+	case r.Version != 0 && r.Version != WhereVersion && r.Version != DeviceVersion:
+		return refuse("unknown version %d of the request", r.Version)
 	case len(r.Events) > MaxNames || len(r.Fields) > MaxNames || len(r.Where) > MaxWhereBytes:
 		return refuse("at most %d events and fields, and %d bytes of condition are allowed", MaxNames, MaxWhereBytes)
 	}

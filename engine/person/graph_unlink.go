@@ -22,7 +22,10 @@ type Unlinked struct {
 	From, Next uint32
 	// Devices is the number of anonymousIds that were separated.
 	Devices int
+	// KeepsAnyUser makes rows with any userId stay with the user, as in earlier versions. The caller sets it.
+	KeepsAnyUser bool
 
+	user        uint32
 	moved       map[uint32]uint32 // by separated anonymousId: its person
 	everyDevice bool
 }
@@ -58,7 +61,7 @@ func (x *Graph) PlanUnlink(userID, anonymousID []byte) (out Unlinked, known bool
 	old := x.canon[x.userPerson[s.user]]
 	out = Unlinked{
 		Persons: x.Ordinals(old), From: old, Next: old, moved: map[uint32]uint32{},
-		everyDevice: s.anon == everyDevice,
+		user: s.user, everyDevice: s.anon == everyDevice,
 	}
 	for e := x.personHead[old]; e != 0; e = x.chain[e-1].next {
 		if anon := x.chain[e-1].anon; s.anon == everyDevice || s.anon == anon {
@@ -76,7 +79,7 @@ func (x *Graph) unlink(s separated) Unlinked {
 	old := x.canon[x.userPerson[s.user]]
 	out := Unlinked{
 		Persons: x.Ordinals(old), From: old, Next: x.newPerson(s.user + 1),
-		moved: map[uint32]uint32{}, everyDevice: s.anon == everyDevice,
+		user: s.user, moved: map[uint32]uint32{}, everyDevice: s.anon == everyDevice,
 	}
 	x.gone.AddMany(out.Persons)
 	x.moved.AddMany(out.Persons)
@@ -97,10 +100,13 @@ func (x *Graph) unlink(s separated) Unlinked {
 	return out
 }
 
-// Regrouped returns the person of a retired row with a userId and an anonymousId, of which one may be
-// missing, and whether that is another than the user. The caller holds the lock.
-func (x *Graph) Regrouped(u *Unlinked, hasUser bool, anon uint32, hasAnon bool) (person uint32, moves bool) {
-	if !hasAnon || len(x.anons.Text(anon)) == 0 || hasUser && !u.everyDevice {
+// Regrouped returns the new person of a retired row, and whether that is another than the user. The arguments
+// are as the row was written. The caller holds the lock.
+func (x *Graph) Regrouped(u *Unlinked, old, userRef, anonRef uint32) (person uint32, moves bool) {
+	user, hasUser := x.User(old, userRef)
+	anon, hasAnon := x.Anon(old, anonRef)
+	namesUser := hasUser && (user == u.user || u.KeepsAnyUser)
+	if !hasAnon || len(x.anons.Text(anon)) == 0 || namesUser && !u.everyDevice {
 		return u.Next, false
 	}
 	if person, moves = u.moved[anon]; moves {

@@ -21,9 +21,9 @@ func (s *Store) Unlink(userID, anonymousID string) {
 		}
 	}
 	for i, e := range s.events {
-		if anonymousID == "" && e.UserID == userID && e.AnonymousID != "" {
+		if e.UserID == userID && e.AnonymousID != "" && (anonymousID == "" || e.AnonymousID == anonymousID) {
 			c := *e
-			c.ofDevice = true
+			c.ofDevice = anonymousID == "" // with a single device, events that name the user stay
 			s.events[i] = &c
 		}
 	}
