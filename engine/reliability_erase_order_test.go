@@ -252,6 +252,23 @@ func TestAnUnlinkedDeviceTakesItsEventsWithAPlaceholderAlong(t *testing.T) {
 	}
 }
 
+// The rows of the user become a segment in memory in which no row has an id.
+func TestAUserWhoIsUnlinkedAndThenAnonymisedIsFlushed(t *testing.T) {
+	s := newScripter(9)
+	s.batch([]testEvent{{id: "1", name: "e", user: "u1", time: scriptStart, s: "x"}})
+	s.entries = append(s.entries,
+		eraseEntry(t, erasure.Request{ID: "er1", Kind: erasure.Unlink, User: "u1"}),
+		eraseEntry(t, erasure.Request{ID: "er2", Kind: erasure.Anonymise, User: "u1", Fields: []string{"properties.deep"}}))
+	s.batch([]testEvent{{id: "2", name: "e", user: "u2", time: scriptStart}})
+	db := memStore(t, vfs.NewMem(), Options{})
+	for i := range s.entries {
+		applyEntry(db, s.entries, i)
+	}
+	require.NoError(t, db.Compact(t.Context()))
+	require.Equal(t, map[string]string{"1": "properties.n=number:0", "2": "properties.n=number:0"}, bodies(t, db))
+	require.NoError(t, db.Close())
+}
+
 func TestACheckpointBetweenAnErasureAndItsIndexWaitsForNothing(t *testing.T) {
 	ctx := context.Background()
 	db := memStore(t, vfs.NewMem(), Options{})

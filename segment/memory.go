@@ -59,6 +59,7 @@ func NewInMemory(name string, layout *Layout, paths []string, meta Meta, fill fu
 	for _, path := range paths {
 		m.w.path(path)
 	}
+	m.w.path("") // of sources and shapes; the reader knows only the paths that it is opened with
 	if err := fill(m.w, Need{Of: NeedRefs}); err != nil {
 		return nil, err
 	}
