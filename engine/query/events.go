@@ -139,20 +139,36 @@ func (x *exec) eachEvent(want int, f func(*event.Row) error) error {
 		x.counters.took(r.scratch.KeyBlocks, r.scratch.Blocks)
 	}()
 	for d := range days {
-		if err := x.ctx.Err(); err != nil {
-			return err
-		}
-		n, err := x.dayEvents(w, r, &days[d], sel, times, want, after, f)
-		if err == errEnough {
-			return nil
-		}
+		parts, err := x.parts(&days[d], sel, times)
 		if err != nil {
 			return err
 		}
-		if want >= 0 {
-			if want -= n; want <= 0 {
+		for rest := times; rest.From < rest.To && want != 0; {
+			if err := x.ctx.Err(); err != nil {
+				return err
+			}
+			var refs []eventRef
+			if refs, rest, err = x.nextRefs(w, days[d].day, parts, rest); err != nil {
+				return err
+			}
+			if after != nil && days[d].day == segment.Day(after.time) {
+				if refs, err = x.dropSeen(parts, refs, after); err != nil {
+					return err
+				}
+			}
+			n, err := x.readEvents(r, parts, refs, want, f)
+			if err == errEnough {
 				return nil
 			}
+			if err != nil {
+				return err
+			}
+			if want > 0 {
+				want = max(want-n, 0)
+			}
+		}
+		if want == 0 {
+			return nil
 		}
 	}
 	return nil
@@ -168,39 +184,61 @@ func (x *exec) personRange() scan.Persons {
 	return scan.Persons{Lo: 0, Hi: uint32(x.view.Identity.Persons())}
 }
 
-func (x *exec) dayEvents(w *scan.Worker, r *rowReader, d *dayData, sel *selection, times scan.Times, want int,
-	after *cursor, f func(*event.Row) error,
-) (given int, err error) {
-	parts, err := x.parts(d, sel, times)
-	if err != nil {
-		return 0, err
+// maxPasses is how often the keys of a day are read, each time for the next Limits.Rows events. Larger days take more memory instead.
+const maxPasses = 16
+
+// nextRefs returns the first selected events of a day within times, unsorted, and the times that remain to be read.
+func (x *exec) nextRefs(w *scan.Worker, day int32, parts []scan.Part, times scan.Times) (refs []eventRef, rest scan.Times, err error) {
+	rows := 0
+	for _, p := range parts {
+		rows += p.S.Rows()
 	}
-	var refs []eventRef
+	keep := max(x.e.limits.Rows, rows/maxPasses, 1)
+	full := 2 * keep
+	covered := times
 	var keys scan.Keys
 	for i, p := range parts {
 		if x.q.User != "" && !p.Moves(w.Persons) {
 			persons, err := p.S.Persons()
 			if err != nil {
-				return 0, err
+				return nil, rest, err
 			}
 			if !persons.Has(w.Persons.Lo) {
 				continue
 			}
 		}
-		if err := w.Keys(d.day, parts[i:i+1], times, true, &keys); err != nil {
-			return 0, err
+		if err := w.Keys(day, parts[i:i+1], covered, true, &keys); err != nil {
+			return nil, rest, err
 		}
 		x.counters.rows.Add(int64(len(keys.K)))
-		refs = slices.Grow(refs, len(keys.K))
+		refs = slices.Grow(refs, min(len(keys.K), full-len(refs)))
 		for j, k := range keys.K {
-			refs = append(refs, eventRef{segment.KeyTime(k, d.day), uint32(i), keys.Row[j], segment.KeyPerson(k)})
+			at := segment.KeyTime(k, day)
+			if at < covered.From || at >= covered.To {
+				continue
+			}
+			refs = append(refs, eventRef{at, uint32(i), keys.Row[j], segment.KeyPerson(k)})
+			if len(refs) == full {
+				refs = x.firstRefs(refs, keep)
+				full = max(full, 2*len(refs)) // any number of events can have the same time
+				covered, rest = x.splitAfter(times, refs)
+			}
 		}
 	}
-	if after != nil && d.day == segment.Day(after.time) {
-		if refs, err = x.dropSeen(parts, refs, after); err != nil {
-			return 0, err
-		}
+	return refs, rest, nil
+}
+
+// splitAfter splits times after the last of the refs, in the order of the query.
+func (x *exec) splitAfter(times scan.Times, refs []eventRef) (first, rest scan.Times) {
+	last := slices.MaxFunc(refs, func(a, b eventRef) int { return x.inOrder(cmp.Compare(a.time, b.time)) }).time
+	if x.q.Newest {
+		return scan.Times{From: last, To: times.To}, scan.Times{From: times.From, To: last}
 	}
+	return scan.Times{From: times.From, To: last + 1}, scan.Times{From: last + 1, To: times.To}
+}
+
+// readEvents calls f with the events of refs in order: at least want of them, or all if want is negative.
+func (x *exec) readEvents(r *rowReader, parts []scan.Part, refs []eventRef, want int, f func(*event.Row) error) (given int, err error) {
 	if want >= 0 && want < len(refs) {
 		refs = x.firstRefs(refs, want)
 	}
