@@ -152,29 +152,36 @@ func (t *Archive) toMerge(d *Day) []File {
 
 // merge replaces some files of late events with one. It reads no other files of the day.
 func (t *Archive) merge(ctx context.Context, view *engine.View, day int32, files []File) error {
-	c := &compared{}
+	var merged knownEvents
+	var buf []byte
 	first := int64(math.MaxInt64)
 	for i := range files {
 		err := t.eachOf(ctx, &files[i], func(e *parquet.Event) error {
-			c.add(e, i)
+			k := known{id: idOf(e.ID)}
+			k.sum, buf = sumOf(e.JSON, e.Source, e.BelongsTo, e.ReceivedAt, buf)
+			merged = append(merged, k)
 			first = min(first, e.ReceivedAt)
 			return nil
 		})
+		if isUnreadable(err) {
+			return t.rewrite(ctx, view, day)
+		}
 		if err != nil {
 			return err
 		}
 	}
-	c.sort()
+	merged.sort()
+	var stored sum
 	d := t.days[day].clone()
 	file, err := t.writeLate(ctx, view, day, first-1, d, func(row *event.Row) bool {
-		k := c.find(idOf(row.ID))
-		return k != nil && k.sum == c.all.add(row)
+		k := merged.find(idOf(row.ID))
+		return k != nil && k.sum == stored.add(row)
 	})
 	if err != nil {
 		return err
 	}
 	defer file.drop(t.shop.fs)
-	if file == nil || file.w.Rows() != len(c.rows) {
+	if file == nil || file.w.Rows() != len(merged) {
 		return t.rewrite(ctx, view, day) // apply a deletion first
 	}
 	if err := t.publish(ctx, file, day, nil, d); err != nil {

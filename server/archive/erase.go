@@ -1,43 +1,19 @@
 package archive
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"slices"
 
 	"spoor/engine"
 	"spoor/engine/erasure"
 	"spoor/engine/event"
-	"spoor/server/archive/parquet"
 )
 
 // ErrOlder is wrapped if the archive contains events that the store does not, and neither a
 // deletion nor the retention explains it: the store was restored from a backup, or the archive
 // belongs to another one.
 var ErrOlder = errors.New("the archive contains events that are missing in this store but were not deleted; restore them (spoor replay) and start once with --archive-adopt, or choose another archive")
-
-// known is an event in an archive file. One per event of a day is in memory while the day is
-// compared: 32 bytes.
-type known struct {
-	id      [16]byte // hash of the eventId
-	sum     uint64
-	file    int32
-	seen    bool // whether the view contains it
-	expires bool // whether it is beyond the retention time
-}
-
-func idOf(id []byte) (h [16]byte) {
-	sum := sha256.Sum256(id)
-	copy(h[:], sum[:])
-	return h
-}
-
-// MaxDayRows is the maximum number of events of a day that can be compared: 8 GiB of memory.
-const MaxDayRows = 1 << 28
 
 // idsTell reports whether the ids of a day reveal what was deleted since the day was last checked.
 // Deletions of persons and events remove rows or ids. Only deletions of fields leave all ids
@@ -81,107 +57,6 @@ func (t *Archive) same(ctx context.Context, view *engine.View, day int32) (bool,
 	return all.rows == have.Rows && hexOf(all.hash) == have.Sum, nil
 }
 
-// compared is a day's files compared with a view.
-type compared struct {
-	rows    []known // by id
-	dirty   []bool  // by file: whether something in it changed or was deleted
-	fresh   int64   // events that are in no file
-	expired bool    // whether something is beyond the retention time
-	all     sum     // of the view
-	buf     []byte
-}
-
-// add adds an event of a file, and returns it until the next call.
-func (c *compared) add(e *parquet.Event, file int) *known {
-	k := known{id: idOf(e.ID), file: int32(file)}
-	k.sum, c.buf = sumOf(e.JSON, e.Source, e.BelongsTo, e.ReceivedAt, c.buf)
-	c.rows = append(c.rows, k)
-	return &c.rows[len(c.rows)-1]
-}
-
-// sort prepares find, which returns the first of equal ids.
-func (c *compared) sort() {
-	slices.SortFunc(c.rows, func(a, b known) int {
-		return cmp.Or(bytes.Compare(a.id[:], b.id[:]), cmp.Compare(a.file, b.file))
-	})
-}
-
-func (c *compared) find(id [16]byte) *known {
-	i, ok := slices.BinarySearchFunc(c.rows, id, func(k known,
-		id [16]byte,
-	) int {
-		return bytes.Compare(k.id[:], id[:])
-	})
-	if !ok {
-		return nil
-	}
-	return &c.rows[i]
-}
-
-// compare reads the files of a day, and then the events of the view.
-func (t *Archive) compare(ctx context.Context, view *engine.View, day int32) (*compared, error) {
-	have := &t.days[day].Day
-	if have.Rows > MaxDayRows {
-		return nil, fmt.Errorf("%s has %d events in the archive; at most %d can be compared", have.Date, have.Rows,
-			MaxDayRows)
-	}
-	c := &compared{rows: make([]known, 0, have.Rows), dirty: make([]bool, len(have.Files))}
-	expired := map[string]bool{}
-	for i := range have.Files {
-		err := t.eachOf(ctx, &have.Files[i], func(e *parquet.Event) error {
-			goes, asked := expired[string(e.Name)]
-			if !asked {
-				goes = view.Expired(string(e.Name), day)
-				expired[string(e.Name)] = goes
-			}
-			c.add(e, i).expires = goes
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	c.sort()
-	mayErase := view.Erasures() > max(have.Erasures, t.erased.Erasures) && view.AppliedIndex >= have.Through
-	for i := 1; i < len(c.rows); i++ {
-		// An event can be deleted and stored again before the deletion reaches the files. Then one copy stays unseen below.
-		if c.rows[i].id == c.rows[i-1].id && !mayErase {
-			return nil, fmt.Errorf("%w: an event of %s is in both %s and %s", ErrDamaged, have.Date,
-				have.Files[c.rows[i-1].file].Key, have.Files[c.rows[i].file].Key)
-		}
-	}
-	q, err := dayQuery(day, nil, 0)
-	if err != nil {
-		return nil, err
-	}
-	err = t.events.Rows(ctx, view, q, func(row *event.Row) error {
-		h := c.all.add(row)
-		k := c.find(idOf(row.ID))
-		if k == nil {
-			c.fresh++
-			return nil
-		}
-		k.seen = true
-		c.dirty[k.file] = c.dirty[k.file] || k.sum != h
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	for i := range c.rows {
-		k := &c.rows[i]
-		if k.seen {
-			continue
-		}
-		if !k.expires && !mayErase {
-			return nil, ErrOlder
-		}
-		c.expired = c.expired || k.expires
-		c.dirty[k.file] = true
-	}
-	return c, nil
-}
-
 // rewrite updates the files of a day to match the view: changed files are rewritten, and late
 // events go to an additional file.
 func (t *Archive) rewrite(ctx context.Context, view *engine.View, day int32) error {
@@ -192,14 +67,14 @@ func (t *Archive) rewrite(ctx context.Context, view *engine.View, day int32) err
 	have := &t.days[day].Day
 	d := have.clone()
 	reason := becauseErased
-	if !slices.Contains(c.dirty, true) {
+	if !slices.ContainsFunc(c.files, func(f comparedFile) bool { return f.dirty }) {
 		reason = becauseKey
 	}
 	if reason == becauseKey && !slices.ContainsFunc(have.Files, t.hasOtherKey) {
 		reason = becauseFormat
 	}
 	for i := range have.Files {
-		c.dirty[i] = c.dirty[i] || t.hasOtherKey(have.Files[i]) || have.Files[i].mayMistakePersons(view.Erasures())
+		c.files[i].dirty = c.files[i].dirty || t.hasOtherKey(have.Files[i]) || have.Files[i].mayMistakePersons(view.Erasures())
 	}
 	if c.expired {
 		reason = becauseExpired
@@ -218,7 +93,8 @@ func (t *Archive) rewrite(ctx context.Context, view *engine.View, day int32) err
 }
 
 func (t *Archive) addFresh(ctx context.Context, view *engine.View, day int32, c *compared, d *Day) error {
-	file, err := t.writeLate(ctx, view, day, 0, d, func(row *event.Row) bool { return c.find(idOf(row.ID)) == nil })
+	files := c.finder()
+	file, err := t.writeLate(ctx, view, day, 0, d, func(row *event.Row) bool { return files.next(row) == inStore })
 	if err != nil {
 		return err
 	}
@@ -246,7 +122,7 @@ func (t *Archive) rewriteFiles(ctx context.Context, view *engine.View, day int32
 	var late []int
 	for i := range old {
 		switch {
-		case !c.dirty[i]:
+		case !c.files[i].dirty || c.files[i].unreadable:
 		case old[i].Late:
 			late = append(late, i)
 		default:
@@ -261,15 +137,12 @@ func (t *Archive) rewriteFiles(ctx context.Context, view *engine.View, day int32
 			return err
 		}
 	}
-	left := make([]int64, len(old))
-	for i := range c.rows {
-		if c.rows[i].seen {
-			left[c.rows[i].file]++
-		}
-	}
-	for i := range old {
-		if c.dirty[i] {
-			d.retire(old[i].Key, reason, left[i], view.Erasures(), stamp(t.opts.Now()))
+	for i, f := range c.files {
+		switch {
+		case f.unreadable:
+			d.retire(old[i].Key, becauseDamaged, 0, view.Erasures(), stamp(t.opts.Now()))
+		case f.dirty:
+			d.retire(old[i].Key, reason, f.left, view.Erasures(), stamp(t.opts.Now()))
 		}
 	}
 	return nil
@@ -305,12 +178,9 @@ func (t *Archive) rewriteSome(ctx context.Context, view *engine.View, day int32,
 		}
 	}()
 	schema := count.schema(events)
+	files := c.finder()
 	err = t.events.Rows(ctx, view, q, func(row *event.Row) error {
-		k := c.find(idOf(row.ID))
-		if k == nil {
-			return nil
-		}
-		i, wanted := to[k.file]
+		i, wanted := to[files.next(row)]
 		if !wanted {
 			return nil
 		}

@@ -1,8 +1,12 @@
 package archive_test
 
 import (
+	"bytes"
 	"fmt"
 	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
 	"strconv"
 	"strings"
 	"testing"
@@ -89,4 +93,99 @@ func BenchmarkErasureOfOnePerson(b *testing.B) {
 			}
 		})
 	}
+}
+
+func TestADamagedOrMissingFileDoesNotKeepDeletionsFromItsDay(t *testing.T) {
+	for name, harm := range map[string]func(w *world, key string) error{
+		"damaged": func(w *world, key string) error {
+			b := w.read(key)
+			b[len(b)/2] ^= 1
+			return w.store.Put(t.Context(), key, bytes.NewReader(b), int64(len(b)))
+		},
+		"missing": func(w *world, key string) error { return w.store.Remove(t.Context(), key) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, directory(t))
+			w.fill(1, 300, 4)
+			w.at(2, 2)
+			w.round()
+			require.NoError(t, harm(w, w.days()[0].Files[0].Key))
+			w.erase(&erasure.Request{Kind: erasure.Person, User: "u1"}, func(_, sent string) bool { return strings.Contains(sent, `"u1"`) })
+			w.round()
+			w.now = w.now.Add(3 * time.Hour)
+			w.round()
+			w.check(day0.AddDate(0, 0, 1))
+		})
+	}
+}
+
+func TestADayThatDoesNotFitIntoMemoryIsComparedOnDisk(t *testing.T) {
+	w := newWorld(t, directory(t))
+	w.tier.CompareAtOnce(50)
+	w.fill(1, 1000, 4)
+	w.at(2, 2)
+	w.round()
+	w.erase(&erasure.Request{Kind: erasure.Events, Events: []string{"purchase"}, Where: "properties.n < 500"}, func(id, sent string) bool {
+		n, err := strconv.Atoi(id[len("e-4-0-"):])
+		return err == nil && n < 500 && strings.Contains(sent, `"purchase"`)
+	})
+	w.fill(1, 100, 5) // late events
+	before := w.days()[0].Files
+	w.round()
+	w.now = w.now.Add(3 * time.Hour)
+	w.round()
+	w.check(day0.AddDate(0, 0, 1))
+	for _, f := range before {
+		if f.Event == "view" {
+			require.Contains(t, w.days()[0].Files, f, "files without deleted events stay")
+		}
+	}
+}
+
+// BenchmarkErasureInALargeDay rewrites a day of SPOOR_EVENTS events, and reports how far the live heap grows meanwhile.
+func BenchmarkErasureInALargeDay(b *testing.B) {
+	events := 100_000
+	if n, err := strconv.Atoi(os.Getenv("SPOOR_EVENTS")); err == nil {
+		events = n
+	}
+	w := newWorld(b, directory(b))
+	w.opts.MinRows = 0 // the default
+	w.restart()
+	for from := 0; from < events; from += 4000 {
+		var lines []string
+		for i := from; i < from+4000; i++ {
+			lines = append(lines, fmt.Sprintf(`{"eventId":"0196f0a0-0000-7000-8000-%012x","eventName":"%s","userId":"u%d","timestamp":%q}`,
+				i, []string{"view", "cart", "buy"}[i%3], i%5000, day0.Add(time.Duration(i)*time.Millisecond).Format(time.RFC3339Nano)))
+		}
+		w.sendAll("", lines...)
+		clear(w.sent)
+		clear(w.from)
+	}
+	require.NoError(b, w.db.Compact(b.Context()))
+	w.at(2, 0)
+	require.NoError(b, w.tier.Round(b.Context()))
+	defer debug.SetGCPercent(debug.SetGCPercent(10))
+	live := func() uint64 {
+		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		metrics.Read(sample)
+		return sample[0].Value.Uint64()
+	}
+	runtime.GC()
+	before := live()
+	peak := before
+	for person := 0; b.Loop(); person++ {
+		w.restart()
+		w.erase(&erasure.Request{Kind: erasure.Person, User: fmt.Sprint("u", person)}, func(string, string) bool { return false })
+		done := make(chan error)
+		go func() { done <- w.tier.Round(b.Context()) }()
+		for isRunning := true; isRunning; peak = max(peak, live()) {
+			select {
+			case err := <-done:
+				require.NoError(b, err)
+				isRunning = false
+			case <-time.After(10 * time.Millisecond):
+			}
+		}
+	}
+	b.ReportMetric(float64(peak-before)/(1<<20), "peak-MiB")
 }

@@ -82,6 +82,7 @@ const (
 	becauseMerged  = "merged" // for files of late events
 	becauseKey     = "encryption"
 	becauseFormat  = "format"
+	becauseDamaged = "damage"
 )
 
 // Erased is the log index up to which deletions were applied to all days.

@@ -46,6 +46,8 @@ type workshop struct {
 	fs   vfs.FS
 	dir  string
 	next int
+	// sortAtOnce is the number of events that eventsByID holds in memory; 0 means the default.
+	sortAtOnce int
 }
 
 // clear removes leftovers of an earlier process.

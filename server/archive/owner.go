@@ -54,9 +54,9 @@ func (t *Archive) checkRestored(ctx context.Context, applied uint64) error {
 
 // checkStored returns ErrOlder unless every event in the files of a day is in the view, or was deleted there.
 func (t *Archive) checkStored(ctx context.Context, view *engine.View, day int32, d *Day) error {
-	stored := &compared{}
+	var stored knownEvents
 	add := func(id []byte) bool {
-		stored.rows = append(stored.rows, known{id: idOf(id)})
+		stored = append(stored, known{id: idOf(id)})
 		return true
 	}
 	q, err := dayQuery(day, nil, 0)

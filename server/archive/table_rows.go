@@ -67,7 +67,7 @@ const (
 	selectPeople   = "select person, user_id, first_seen, last_seen, events, traits from persons"
 	selectSessions = "select person, started_at, ended_at, duration, events, entry_event, exit_event, entry_page, exit_page " +
 		"from sessions where started_at >= ?1 and started_at < ?2"
-	// maxSelectBytes is the memory for one of them. It is as much as comparing a day of MaxDayRows takes.
+	// maxSelectBytes is the memory for one of them.
 	maxSelectBytes = min(8<<30, math.MaxInt)
 )
 
