@@ -84,6 +84,8 @@ func Pairs() []Pair {
 		{"funnel, each within", funnel + " each within 1h", funnel},
 		{"funnel, one of two events", "funnel (view_product or search) -> add_to_cart -> checkout_started -> purchase_completed within 7d", funnel},
 		{"funnel, two events in any order", "funnel (view_product and search) -> add_to_cart -> purchase_completed within 7d", funnel},
+		{"funnel, one event twice", "funnel view_product -> view_product -> add_to_cart -> purchase_completed within 7d", funnel},
+		{"funnel, excluding", funnel + " excluding refund_requested", funnel},
 		{"funnel, optional step", "funnel view_product -> add_to_cart? -> checkout_started -> purchase_completed within 7d", funnel},
 		{"funnel, any order", funnel + " order any", funnel},
 		{"funnel, every day", funnel + " every day", funnel + " by context.device"},

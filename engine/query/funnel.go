@@ -77,10 +77,13 @@ func (x *exec) funnel() (Result, error) {
 	err = x.parallel(pl.ranges, func(i int, w *scan.Worker) error {
 		p := &funnelPart{groups: scan.NewTuples(len(x.q.By))}
 		results[i] = p
-		if pl.strategy.kind == sweepSteps {
-			return x.sweepFunnel(w, pl, p)
+		switch {
+		case pl.strategy.kind == sweepSteps:
+			return x.sweepFunnel(w, pl, nil, p)
+		case pl.strategy.sweepsOthers:
+			return x.sweepThenWalk(w, pl, p)
 		}
-		return pl.walk.run(w, pl.days, pl.all, p)
+		return pl.walk.run(w, pl.days, pl.all, nil, p)
 	})
 	if err != nil {
 		return nil, err
@@ -249,8 +252,8 @@ func (c *funnelCounts) merge(o *funnelCounts) {
 }
 
 // sweep reads the days step by step for one range of persons and passes the outcome to then, which must not keep
-// it.
-func (x *exec) sweep(w *scan.Worker, pl *funnelPlan, groups *scan.Tuples, then func(k *kernel.Funnel) error) error {
+// it. only has a bit for each person to count; nil means all.
+func (x *exec) sweep(w *scan.Worker, pl *funnelPlan, only scan.Bits, groups *scan.Tuples, then func(k *kernel.Funnel) error) error {
 	days := pl.days
 	sels := pl.sels
 	all := pl.all
@@ -258,6 +261,8 @@ func (x *exec) sweep(w *scan.Worker, pl *funnelPlan, groups *scan.Tuples, then f
 	k := x.e.funnels.Get().(*kernel.Funnel)
 	defer x.e.funnels.Put(k)
 	k.Reset(len(sels), x.q.Funnel.Within, w.Persons.Lo, w.Persons.Hi, withTags)
+	k.Only = only
+	k.Untied = x.tiesMatter()
 	var keys scan.Keys
 	var tags []uint32
 	for d := range days {
@@ -298,15 +303,15 @@ func (x *exec) sweep(w *scan.Worker, pl *funnelPlan, groups *scan.Tuples, then f
 	return then(k)
 }
 
-func (x *exec) sweepFunnel(w *scan.Worker, pl *funnelPlan, p *funnelPart) error {
-	return x.sweep(w, pl, p.groups, func(k *kernel.Funnel) error {
+func (x *exec) sweepFunnel(w *scan.Worker, pl *funnelPlan, only scan.Bits, p *funnelPart) error {
+	return x.sweep(w, pl, only, p.groups, func(k *kernel.Funnel) error {
 		p.users = k.Users()
 		p.open = k.Open(x.view.DataThrough)
 		p.lags = make([][]int64, len(pl.sels))
 		for s := 1; s < len(pl.sels); s++ {
 			p.lags[s] = slices.Clone(k.Lags(s))
 		}
-		p.convert = p.lags[len(pl.sels)-1]
+		p.convert = slices.Clip(p.lags[len(pl.sels)-1]) // sweepThenWalk appends to both
 		if len(x.q.By) > 0 {
 			k.Deepest(func(tag uint32, lags []int64) {
 				c := p.group(tag)
@@ -393,22 +398,40 @@ func (x *exec) peopleWith(w *scan.Worker, days []dayData, first *selection, time
 	if rowsOf(days, first) > rowsOf(days, all...)/share {
 		return nil, nil
 	}
-	people := make(scan.Bits, (w.Persons.Hi-w.Persons.Lo+63)/64)
-	var keys scan.Keys
-	for d := range days {
-		parts, err := x.parts(&days[d], first, times)
-		if err != nil {
-			return nil, err
-		}
-		if err := w.Keys(days[d].day, parts, times, false, &keys); err != nil {
-			return nil, err
-		}
-		x.counters.rows.Add(int64(len(keys.K)))
-		for _, key := range keys.K {
+	people := noPeople(w)
+	return people, x.markPeople(w, days, first, times, people)
+}
+
+// noPeople returns an empty set for the people of a worker.
+func noPeople(w *scan.Worker) scan.Bits { return make(scan.Bits, (w.Persons.Hi-w.Persons.Lo+63)/64) }
+
+// markPeople adds the people with a selected event to a set.
+func (x *exec) markPeople(w *scan.Worker, days []dayData, sel *selection, times scan.Times, people scan.Bits) error {
+	return x.eachDayKeys(w, days, sel, times, func(keys []uint64) {
+		for _, key := range keys {
 			people.Set(int(segment.KeyPerson(key) - w.Persons.Lo))
 		}
+	})
+}
+
+// eachDayKeys calls f with the sorted keys of the selected events of each day.
+func (x *exec) eachDayKeys(w *scan.Worker, days []dayData, sel *selection, times scan.Times, f func(keys []uint64)) error {
+	var keys scan.Keys
+	for d := range days {
+		if err := x.ctx.Err(); err != nil {
+			return err
+		}
+		parts, err := x.parts(&days[d], sel, times)
+		if err != nil {
+			return err
+		}
+		if err := w.Keys(days[d].day, parts, times, false, &keys); err != nil {
+			return err
+		}
+		x.counters.rows.Add(int64(len(keys.K)))
+		f(keys.K)
 	}
-	return people, nil
+	return nil
 }
 
 func (x *exec) funnelResult(parts []*funnelPart, walk *funnelWalk) *FunnelResult {

@@ -10,6 +10,8 @@ import (
 type funnelStrategy struct {
 	kind   strategyKind
 	reason string // why no faster strategy is exact
+	// sweepsOthers: only people with certain events need this strategy, and sweepSteps counts the others. See sweepThenWalk.
+	sweepsOthers bool
 }
 
 type strategyKind int
@@ -31,15 +33,18 @@ var strategyNames = [...]string{
 }
 
 // String describes the strategy in explain.
-func (s funnelStrategy) String() string { return strategyNames[s.kind] + ": " + s.reason }
+func (s funnelStrategy) String() string {
+	if s.sweepsOthers {
+		return strategyNames[sweepSteps] + ", some people one by one: " + s.reason
+	}
+	return strategyNames[s.kind] + ": " + s.reason
+}
 
-// chooseStrategy returns the strategy of the first row that applies.
+// chooseStrategy returns the strategy of the first row that applies. It sweeps the others if all rows that apply allow it.
 func (x *exec) chooseStrategy() funnelStrategy {
 	f := x.q.Funnel
 	optional := slices.ContainsFunc(f.Steps, func(s parser.Step) bool { return s.Optional })
 	laterStep := slices.ContainsFunc(x.q.By, func(by parser.ByField) bool { return by.Step != 1 })
-	first := f.Steps[0].Alternatives
-	severalFirst := len(first) > 1 || first[0].Any
 	grouped := len(x.q.By) > 0
 	anyOrder := f.Order == parser.OrderAny
 
@@ -47,30 +52,44 @@ func (x *exec) chooseStrategy() funnelStrategy {
 	if grouped && (!anyOrder || len(f.Steps) <= parser.MaxAnySteps) {
 		byPerson = searchChains // of events with the same time, the breakdown reads the first of the counted chain
 	}
+	const everybody, some = false, true
+	strategy := funnelStrategy{kind: sweepSteps, reason: "no event can match two steps"}
 	for _, row := range [...]struct {
 		applies bool
-		funnelStrategy
+		kind    strategyKind
+		reason  string
+		toSome  bool // whether people without certain events are not affected
 	}{
-		{f.HasAll(), funnelStrategy{walkPersons, "the events of a step can happen in any order"}},
-		{optional, funnelStrategy{searchChains, "a chain can skip optional steps"}},
-		{f.Gaps != nil, funnelStrategy{searchChains, "a later event can be the one from which the next step is in time"}},
-		{len(f.Excluding) > 0, funnelStrategy{searchChains, "exclusions end chains"}},
-		{f.Order == parser.OrderStrict, funnelStrategy{searchChains, "no other event may happen between two steps"}},
-		{anyOrder, funnelStrategy{byPerson, "steps can happen in any order"}},
-		{f.Totals, funnelStrategy{byPerson, "a person can convert several times"}},
-		{len(f.Never) > 0, funnelStrategy{byPerson, "some people are left out"}},
-		{len(f.Holding) > 0, funnelStrategy{byPerson, "all steps must have the same value"}},
-		{f.Per.Kind != parser.PerUser, funnelStrategy{byPerson, "it counts other units than people"}},
-		{!x.q.Every.IsZero(), funnelStrategy{byPerson, "each period is a funnel of its own"}},
-		{laterStep, funnelStrategy{byPerson, "the breakdown reads a later step than the first"}},
-		{grouped && severalFirst, funnelStrategy{byPerson, "the breakdown reads events of several names"}},
-		{!distinctSteps(f), funnelStrategy{byPerson, "one event can match two steps"}},
+		{f.HasAll(), walkPersons, "the events of a step can happen in any order", everybody},
+		{optional, searchChains, "a chain can skip optional steps", everybody},
+		{f.Gaps != nil, searchChains, "a later event can be the one from which the next step is in time", everybody},
+		{len(f.Excluding) > 0, searchChains, "exclusions end chains", some},
+		{f.Order == parser.OrderStrict, searchChains, "no other event may happen between two steps", everybody},
+		{anyOrder, byPerson, "steps can happen in any order", everybody},
+		{f.Totals, byPerson, "a person can convert several times", everybody},
+		{len(f.Holding) > 0, byPerson, "all steps must have the same value", everybody},
+		{f.Per.Kind != parser.PerUser, byPerson, "it counts other units than people", everybody},
+		{!x.q.Every.IsZero(), byPerson, "each period is a funnel of its own", everybody},
+		{laterStep, byPerson, "the breakdown reads a later step than the first", everybody},
+		{x.groupsSeveralNames(), byPerson, "the breakdown reads events of several names", some},
+		{!distinctSteps(f), byPerson, "one event can match two steps", some},
+		{len(f.Never) > 0, byPerson, "some people are left out", some},
 	} {
-		if row.applies {
-			return row.funnelStrategy
+		if !row.applies {
+			continue
 		}
+		if strategy.kind == sweepSteps {
+			strategy = funnelStrategy{row.kind, row.reason, true}
+		}
+		strategy.sweepsOthers = strategy.sweepsOthers && row.toSome
 	}
-	return funnelStrategy{sweepSteps, "no event can match two steps"}
+	return strategy
+}
+
+// groupsSeveralNames reports whether a funnel has a breakdown, and events of several names in its first step.
+func (x *exec) groupsSeveralNames() bool {
+	first := x.q.Funnel.Steps[0].Alternatives
+	return len(x.q.By) > 0 && (len(first) > 1 || first[0].Any)
 }
 
 // distinctSteps reports whether no event can match two steps.

@@ -79,16 +79,19 @@ func (k *funnelWalk) everything() bool {
 	return k.rules.Order == kernel.Strict || k.x.q.Funnel.Per.Kind == parser.PerSession
 }
 
-func (k *funnelWalk) run(w *scan.Worker, days []dayData, all scan.Times, p *funnelPart) error {
+// run adds people to p: those with a bit in only, or all if it is nil.
+func (k *funnelWalk) run(w *scan.Worker, days []dayData, all scan.Times, only scan.Bits, p *funnelPart) error {
 	x := k.x
 	n := k.rules.Steps
-	p.users, p.lags = make([]int, n), make([][]int64, n)
+	if p.users == nil {
+		p.users, p.lags = make([]int, n), make([][]int64, n)
+	}
 	if !x.q.Every.IsZero() {
 		p.points = newFunnelPoints(k.periods.Len(), n)
 	}
 	g := &scan.Gather{
 		Fields: x.byFields(), Groups: p.groups, HoldFields: k.hold,
-		HoldGroups: scan.NewTuples(len(k.hold)),
+		HoldGroups: scan.NewTuples(len(k.hold)), Wanted: only,
 	}
 	g.All = k.everything()
 	switch {
@@ -97,7 +100,7 @@ func (k *funnelWalk) run(w *scan.Worker, days []dayData, all scan.Times, p *funn
 	case k.rules.Order != kernel.Strict:
 		g.Pause = x.q.Funnel.Per.Gap
 	}
-	if k.rules.Order == kernel.Ordered && k.parts == nil && !k.everything() {
+	if only == nil && k.rules.Order == kernel.Ordered && k.parts == nil && !k.everything() {
 		var err error
 		times := scan.Times{From: x.from, To: x.to}
 		if g.Wanted, err = x.peopleWith(w, days, k.sels[0], times, slices.Concat(k.sels, k.voids)...); err != nil {
@@ -118,6 +121,9 @@ func (k *funnelWalk) run(w *scan.Worker, days []dayData, all scan.Times, p *funn
 		u.unvoided = kernel.NewChain(r)
 	}
 	return x.eachPersonVoid(w, days, k.sels, k.voids, all, g, func(person uint32, events []kernel.Event) error {
+		if only != nil && !only.Has(int(person-w.Persons.Lo)) {
+			return nil
+		}
 		u.person = person
 		if k.never != 0 && slices.ContainsFunc(events,
 			func(e kernel.Event) bool { return e.Void&k.never != 0 && e.Time < x.to }) {

@@ -118,7 +118,7 @@ func (x *exec) funnelPersons(at ResultCell) (*cellPersons, error) {
 		found[i] = x.cellPersons(at)
 		groups := scan.NewTuples(len(x.q.By))
 		if pl.strategy.kind == sweepSteps {
-			return x.sweep(w, pl, groups, func(k *kernel.Funnel) error {
+			return x.sweep(w, pl, nil, groups, func(k *kernel.Funnel) error {
 				wanted := make([]bool, groups.Len())
 				for g := range wanted {
 					var err error
@@ -149,7 +149,7 @@ func (x *exec) funnelPersons(at ResultCell) (*cellPersons, error) {
 			}
 			found[i].add(person)
 		}
-		return cmp.Or(pl.walk.run(w, pl.days, pl.all, p), failed)
+		return cmp.Or(pl.walk.run(w, pl.days, pl.all, nil, p), failed)
 	})
 	sum := x.cellPersons(at)
 	for _, p := range found {

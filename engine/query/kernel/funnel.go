@@ -13,8 +13,8 @@ import (
 // none marks a person without a chain. It is before every possible start.
 const none = math.MinInt64 / 4
 
-// Funnel finds how far each person gets in a funnel of ordered steps. No event may match two steps; Chain does not
-// need that.
+// Funnel finds how far each person gets in a funnel of ordered steps. No event may match two steps, unless
+// Untied is set; Chain does not need that.
 //
 // For each person and step, it keeps the latest start of a chain that reached the step. A later start is never
 // worse, because more of the window is left. So a day is one pass per step: the rows of step k meet the rows that
@@ -23,6 +23,12 @@ const none = math.MinInt64 / 4
 // Days come in order. Begin takes the rows of the first step of a day, Step those of each other step, and End ends
 // the day. Callers can skip steps that are not Live, and persons that are not Wanted.
 type Funnel struct {
+	// Untied promises that no person has two events with the same time. Then rows with the same key are one event, which
+	// serves one step only. Reset clears it.
+	Untied bool
+	// Only, if not nil, has a bit for each person who is Wanted at all. Reset clears it.
+	Only []uint64
+
 	steps   int
 	window  int64 // microseconds, inclusive
 	lo      uint32
@@ -91,6 +97,8 @@ func (l *list) end(rows int) {
 // end: the group of a breakdown. A Funnel keeps its memory between queries, so the result of Lags is only valid
 // until the next Reset.
 func (f *Funnel) Reset(steps int, window int64, lo, hi uint32, withTags bool) {
+	f.Untied = false
+	f.Only = nil
 	f.steps = steps
 	f.window = window
 	f.lo = lo
@@ -149,10 +157,13 @@ func (f *Funnel) Wanted(k int) []uint64 {
 		may = f.carried[k-1].users
 	}
 	if may-done.users > len(done.start)-len(done.start)/fewShare {
-		return nil
+		return f.Only
 	}
 	for i, d := range done.who {
 		f.wanted[i] = ^d
+	}
+	for i, w := range f.Only {
+		f.wanted[i] &= w
 	}
 	if k > 0 {
 		for i, w := range f.carried[k-1].who {
@@ -237,21 +248,26 @@ func (f *Funnel) pass(k int, rows []uint64) int {
 		f.source = slices.Grow(source, len(rows))[:len(rows)]
 		source = f.source
 	}
+	tie := uint64(1) // a step can have the same time as the one before
+	if f.Untied {
+		tie = 0
+	}
 	n, at := 0, 1 // prevKey[at] is the first one that can follow the row
 	for _, row := range rows {
+		after := row + tie
 		for {
 			next := prevKey[at : at+ahead : at+ahead]
 			passed := 0
-			if next[0] <= row {
+			if next[0] < after {
 				passed = 1
 			}
-			if next[1] <= row {
+			if next[1] < after {
 				passed = 2
 			}
-			if next[2] <= row {
+			if next[2] < after {
 				passed = 3
 			}
-			if next[3] <= row {
+			if next[3] < after {
 				passed = 4
 			}
 			at += passed

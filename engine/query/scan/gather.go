@@ -198,7 +198,8 @@ func (g *Gather) read(w *Worker, files []StepFile, times Times) (keys []uint64, 
 			g.sources = append(g.sources, source{file: file, fileAt: f, section: s, tag: file.Take[s].Mark})
 		}
 	}
-	if selected > total/mergedShare {
+	wantsFew := g.Wanted != nil && Bits(g.Wanted).Count() < int(w.Persons.Hi-w.Persons.Lo)/wantedShare
+	if selected > total/mergedShare && !wantsFew {
 		return g.replay(w, files, times)
 	}
 	if err := w.KeysOf(g.Wanted, files[0].Day, parts, times, true, &g.keys); err != nil {
@@ -214,6 +215,9 @@ func (g *Gather) read(w *Worker, files []StepFile, times Times) (keys []uint64, 
 // mergedShare is the share of a day's rows up to which it is faster to merge those of each section than to follow the
 // order in which the file stores all of them.
 const mergedShare = 2
+
+// wantedShare is the share of persons up to which the same is true of their rows. Following the order of the file cannot skip others.
+const wantedShare = 4
 
 // tie is an event that shares its time with another one of the person.
 type tie struct {

@@ -1,0 +1,61 @@
+package query
+
+import (
+	"slices"
+
+	"spoor/engine/query/scan"
+	"spoor/segment"
+)
+
+// sweepThenWalk computes a funnel that is a plain one for most people. It finds the others, who have an excluded event or two events
+// at the same time, and goes through them person by person.
+func (x *exec) sweepThenWalk(w *scan.Worker, pl *funnelPlan, p *funnelPart) error {
+	walked, leftOut := noPeople(w), noPeople(w)
+	for i, sel := range pl.walk.voids {
+		people, times := walked, pl.all
+		if pl.walk.never>>i&1 != 0 {
+			people, times.To = leftOut, min(times.To, x.to)
+		}
+		if err := x.markPeople(w, pl.days, sel, times, people); err != nil {
+			return err
+		}
+	}
+	if x.tiesMatter() {
+		if err := x.markTies(w, pl, walked); err != nil {
+			return err
+		}
+	}
+	swept := noPeople(w)
+	for i := range swept {
+		walked[i] &^= leftOut[i]
+		swept[i] = ^(walked[i] | leftOut[i])
+	}
+	if err := x.sweepFunnel(w, pl, swept, p); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(walked, func(bits uint64) bool { return bits != 0 }) {
+		return nil
+	}
+	return pl.walk.run(w, pl.days, pl.all, walked, p)
+}
+
+// tiesMatter reports whether a sweep cannot count people who have two events of the funnel at the same time.
+func (x *exec) tiesMatter() bool { return !distinctSteps(x.q.Funnel) || x.groupsSeveralNames() }
+
+// markTies adds the people to a set who have two events with the names of steps at the same time. It ignores conditions, which
+// take longer to evaluate than they would save.
+func (x *exec) markTies(w *scan.Worker, pl *funnelPlan, people scan.Bits) error {
+	names := &selection{}
+	for _, sel := range pl.sels {
+		for _, a := range sel.alts {
+			names.alts = append(names.alts, alternative{any: a.any, name: a.name})
+		}
+	}
+	return x.eachDayKeys(w, pl.days, names, pl.all, func(keys []uint64) {
+		for i := 1; i < len(keys); i++ {
+			if keys[i] == keys[i-1] {
+				people.Set(int(segment.KeyPerson(keys[i]) - w.Persons.Lo))
+			}
+		}
+	})
+}
