@@ -44,6 +44,7 @@ type Node struct {
 
 	takeover  stateTransfers
 	readiness readiness
+	entered   atomic.Uint64 // last term in which this node has applied an entry as the leader
 	commands  atomic.Uint32 // newest entry version that may be proposed
 	fatal     atomic.Pointer[error]
 	// refusedSince is when the library started to reject proposals because of a leadership

@@ -78,16 +78,22 @@ type readIndexAnswer struct {
 	Last uint64 `json:"last"`
 }
 
+var errNewTerm = fmt.Errorf("read index: %w: a term has just started", ErrNotLeader)
+
 // readIndex is the leader's part. The result includes everything committed before the call. The
-// leader knows that index once it has applied an entry of its own term (it is ready then), and a
-// majority confirms afterwards that it was still the leader.
+// leader knows that index once it has applied an entry of its own term, and a majority confirms
+// afterwards that it was still the leader in that term.
 func (n *Node) readIndex(ctx context.Context) (uint64, error) {
-	if ready, _ := n.readiness.get(); !ready {
-		return 0, fmt.Errorf("read index: %w: its term has just started", ErrNotLeader)
+	term := n.entered.Load()
+	if !n.leadsIn(term) {
+		return 0, errNewTerm
 	}
 	committed := n.raft.CommitIndex()
 	if err := n.do(ctx, "read index", func() raft.Future { return n.raft.VerifyLeader() }); err != nil {
 		return 0, err
+	}
+	if n.raft.CurrentTerm() != term {
+		return 0, errNewTerm
 	}
 	// Not every entry reaches the state machine, so return the last one that did.
 	if err := n.feed.await(ctx, func() bool { return n.feed.caughtUp(committed) }); err != nil {

@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -41,6 +43,68 @@ func TestAReadIndexHoldsWhatWasAcknowledgedBeforeIt(t *testing.T) {
 		require.NoError(t, g.nodes[follower].WaitApplied(within(t), index))
 		require.Len(t, g.lists[follower].all(), i+1)
 	}
+}
+
+// stalledWire keeps followers from learning of commits while stalled is set. Nor does the node n1 get entries to them.
+type stalledWire struct {
+	*raft.InmemTransport
+	stalled *atomic.Bool
+}
+
+func (w stalledWire) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
+}
+
+func (w stalledWire) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
+) error {
+	request := *args
+	if w.stalled.Load() {
+		if string(request.ID) == "n1" && len(request.Entries) > 0 {
+			return errors.New("the entries were lost")
+		}
+		request.LeaderCommitIndex = 0
+	}
+	return w.InmemTransport.AppendEntries(id, target, &request, resp)
+}
+
+// slowToSettle blocks Node.watch from the moment that a follower is ready until its context ends.
+type slowToSettle struct {
+	StateReceiver
+	until context.Context
+}
+
+func (s slowToSettle) Settled() { <-s.until.Done() }
+
+func TestANewLeaderAnswersNoLinearizableReadBeforeItKnowsWhatIsCommitted(t *testing.T) {
+	var stalled atomic.Bool
+	blocked, unblock := context.WithCancel(t.Context())
+	defer unblock()
+	g := startGroup(t, func(_ *group, c *Config, _ *list) {
+		c.ElectionTimeout = 20 * time.Second // only the test changes the leader
+		c.Transport = stalledWire{c.Transport.(*raft.InmemTransport), &stalled}
+		if c.ID == "n1" {
+			c.Installer = slowToSettle{until: blocked}
+		}
+	})
+	stalled.Store(true)
+	_, written, err := g.nodes[0].Propose(within(t), []byte("acknowledged"))
+	require.NoError(t, err)
+
+	// It was ready as a follower, and has the entry without knowing that it is committed.
+	next := g.nodes[1]
+	require.NoError(t, g.nodes[0].TransferLead(within(t), "n1"))
+	require.Eventually(t, next.IsLeader, 30*time.Second, time.Millisecond)
+	index, err := next.ReadIndex(within(t))
+	require.ErrorIs(t, err, ErrNotLeader, "the read index is %d, the write has %d", index, written)
+	require.False(t, next.IsReady())
+
+	stalled.Store(false)
+	unblock()
+	require.NoError(t, next.WaitReady(within(t)))
+	index, err = next.ReadIndex(within(t))
+	require.NoError(t, err)
+	require.Equal(t, written, index)
 }
 
 func TestWaitingForAnEntryEndsWithTheCallerOrTheNode(t *testing.T) {

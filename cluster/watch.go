@@ -53,24 +53,33 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	if n.ctx.Err() != nil {
 		return ErrClosed
 	}
-	_, ready := n.readiness.get()
-	select {
-	case <-ready:
-		return nil
-	case <-n.ctx.Done():
-		return ErrClosed
-	case <-ctx.Done():
-		if err := n.Failed(); err != nil {
-			return fmt.Errorf("wait for the node: %w", err)
+	for !n.IsReady() {
+		var poll <-chan time.Time
+		wasReady, ready := n.readiness.get()
+		if wasReady { // as a follower; watch is about to learn of the election
+			ready = nil
+			poll = time.After(pollEvery)
 		}
-		return fmt.Errorf("wait for the node, which is %s: %w", n.raft.State(), ctx.Err())
+		select {
+		case <-ready:
+		case <-poll:
+		case <-n.ctx.Done():
+			return ErrClosed
+		case <-ctx.Done():
+			if err := n.Failed(); err != nil {
+				return fmt.Errorf("wait for the node: %w", err)
+			}
+			return fmt.Errorf("wait for the node, which is %s: %w", n.raft.State(), ctx.Err())
+		}
 	}
+	return nil
 }
 
 // IsReady reports whether WaitReady would return immediately.
 func (n *Node) IsReady() bool {
 	ready, _ := n.readiness.get()
-	return ready
+	// The library leads before watch hears of it, so ready can be left over from an earlier term.
+	return ready && (!n.IsLeader() || n.entered.Load() == n.raft.CurrentTerm())
 }
 
 // watch follows changes of leadership and takes checkpoints when the log has grown. It also reads
@@ -130,7 +139,11 @@ func (n *Node) watch() {
 // enter starts a term as leader: applying an entry of the new term also applies everything before
 // it. Until then this node may know less than the previous leader.
 func (n *Node) enter(terms chan<- error) {
+	term := n.raft.CurrentTerm()
 	n.submit(func() raft.Future { return n.raft.Barrier(enqueueTimeout) }, func(err error) {
+		if err == nil {
+			n.entered.Store(term)
+		}
 		select {
 		case terms <- err:
 		default: // nobody needs every change
