@@ -258,6 +258,9 @@ func (p *projects) adaptOne(ctx context.Context, name string) error {
 	if running == nil {
 		p.changing.Lock()
 		defer p.changing.Unlock()
+		if p.closed {
+			return nil
+		}
 		isAlone := p.isAlone()
 		if p.find(name) != nil || !known && !isAlone && !p.hasLog(name) {
 			return nil // the node that has the data stores the ID

@@ -15,6 +15,7 @@ import (
 	"spoor/cluster/logstore"
 	"spoor/server"
 	"spoor/server/auth"
+	"spoor/server/ingest"
 )
 
 const (
@@ -31,6 +32,7 @@ type projects struct {
 	node *Node // of the default project
 
 	changing sync.Mutex // held while a project starts or stops, which can take long
+	closed   bool       // no project starts any more; under changing
 
 	mu      sync.Mutex
 	running map[string]*project
@@ -106,6 +108,9 @@ func (p *projects) config(name string, group logstore.ClusterID) (cfg Config, er
 func (p *projects) Start(ctx context.Context, name string) error {
 	p.changing.Lock()
 	defer p.changing.Unlock()
+	if p.closed {
+		return ingest.ErrClosed
+	}
 	if p.find(name) != nil {
 		return nil
 	}
@@ -188,6 +193,7 @@ func (p *project) end(ctx context.Context) error {
 func (p *projects) close() error {
 	p.changing.Lock()
 	defer p.changing.Unlock()
+	p.closed = true
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	p.mu.Lock()
