@@ -29,9 +29,9 @@ func (n *Node) newTransport() (raft.Transport, error) {
 		}); err != nil {
 			return nil, err
 		}
-		if c.OnTransport != nil {
-			c.OnTransport(n.peers)
-		}
+	}
+	if n.peers != nil && c.OnTransport != nil {
+		c.OnTransport(n.peers)
 	}
 	switch {
 	case c.Transport != nil:

@@ -1,0 +1,41 @@
+package node_test
+
+import (
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"spoor/server/node"
+)
+
+// member returns the configuration of a node with a port for others. It joins the nodes at some URLs, without a vote.
+func member(t *testing.T, id string, join ...string) node.Config {
+	cfg := config(t, filepath.Join(t.TempDir(), id))
+	cfg.ID = id
+	cfg.Cluster = node.ClusterConfig{Raft: "127.0.0.1:0", Join: join, Learner: len(join) > 0}
+	if len(join) > 0 {
+		ln, err := net.Listen("tcp", cfg.Cluster.Raft)
+		require.NoError(t, err)
+		cfg.Cluster.Raft = ln.Addr().String()
+		require.NoError(t, ln.Close())
+	}
+	return cfg
+}
+
+func TestANewNodeReceivesTheStateOfAProject(t *testing.T) {
+	run(t, member(t, "n1"), func(first string) {
+		require.Contains(t, request(t, http.MethodPut, first+"/api/projects/staging", "{}"), "staging")
+		require.Contains(t, post(t, first+"/p/staging/api/events", `{"eventName":"view","userId":"u1"}`), `"accepted":1`)
+		require.NotContains(t, post(t, first+"/p/staging/api/admin/compact", ""), "error") // the log no longer has the event
+		run(t, member(t, "n2", first), func(second string) {
+			require.Eventually(t, func() bool {
+				return strings.Contains(post(t, second+"/p/staging/api/query?consistency=stale", "trend count of view last 2d"), `"value":1`)
+			}, time.Minute, 20*time.Millisecond)
+		})
+	})
+}
