@@ -120,11 +120,8 @@ func (n *Node) propose(ctx context.Context, data []byte, prepare func()) (result
 	if err := ctx.Err(); err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", ErrOverloaded, err)
 	}
-	if f := n.cfg.EntryVersion; f != nil {
-		if v, most := f(data), n.commands.Load(); v > most {
-			return nil, 0, fmt.Errorf("%w: the entry has version %d, but a member supports only versions up to %d",
-				ErrTooNew, v, most)
-		}
+	if err := n.CheckVersion(data); err != nil {
+		return nil, 0, err
 	}
 	bytes := int64(len(data))
 	inFlight, err := n.load.add(bytes)
@@ -178,6 +175,17 @@ func (n *Node) answer() {
 // AllowCommands sets the newest entry version that all members support. Newer entries are rejected.
 // It starts at 1.
 func (n *Node) AllowCommands(version uint32) { n.commands.Store(version) }
+
+// CheckVersion returns ErrTooNew unless all members are known to support an entry.
+func (n *Node) CheckVersion(entry []byte) error {
+	if n.cfg.EntryVersion == nil {
+		return nil
+	}
+	if v, most := n.cfg.EntryVersion(entry), n.commands.Load(); v > most {
+		return fmt.Errorf("%w: the entry has version %d, but a member supports only versions up to %d", ErrTooNew, v, most)
+	}
+	return nil
+}
 
 // Barrier returns when everything proposed before the call, on any node, is applied on this node,
 // which must be the leader. Later reads see at least that state.

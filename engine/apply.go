@@ -32,6 +32,7 @@ import (
 //	entryRefuse     | 19 | see person.AppendRefusedIDs |            rejects the deleted ids of another store; since version 2
 //	entryAudited    | 20 | see audit.AppendEntry | entry |           adds records to the audit log, and applies the entry that they are about, if any; since version 5
 //	entryAssign     | 21 | see person.AppendIdentifyCall |          sets traits that people do not have yet; since version 6
+//	entryIf         | 22 | uvarint version | entryPut or entryDelete |  applies that entry if its document has the version; since version 7
 //
 // A text is a uvarint length and its bytes.
 const (
@@ -50,6 +51,7 @@ const (
 	entryRefuse            byte = 19
 	entryAudited           byte = 20
 	entryAssign            byte = 21
+	entryIf                byte = 22
 )
 
 // Versions of log entries that this program supports. A new type of entry, or a changed meaning of
@@ -98,6 +100,8 @@ func EntryVersion(entry []byte) uint32 {
 		return 5
 	case entryAssign:
 		return 6
+	case entryIf:
+		return 7
 	}
 	return MaxEntryVersion + 1
 }
@@ -138,6 +142,12 @@ func PutEntry(kind, name string, value []byte) []byte {
 // DeleteEntry deletes a document.
 func DeleteEntry(kind, name string) []byte {
 	return appendText(appendText([]byte{entryDelete}, kind), name)
+}
+
+// IfEntry makes a PutEntry or DeleteEntry depend on the version of its document: Document.Index, or 0 if there is none.
+// With another version, the entry has no effect, and its result is ErrDocumentChanged.
+func IfEntry(version uint64, change []byte) []byte {
+	return append(binary.AppendUvarint([]byte{entryIf}, version), change...)
 }
 
 func appendText(dst []byte, s string) []byte {
@@ -257,11 +267,7 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 		}
 		return Result{Identify: result}, nil
 	case entryPut, entryDelete:
-		kindText, rest, err := readText(body)
-		if err != nil {
-			return Result{}, err
-		}
-		name, value, err := readText(rest)
+		kindText, name, value, err := readDocument(body)
 		if err != nil {
 			return Result{}, err
 		}
@@ -277,6 +283,8 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 		// set it after the change, so that a flush that clears it includes the change
 		db.saved.documentsChanged.Store(true)
 		return result, nil
+	case entryIf:
+		return db.applyIf(index, body)
 	case entryErase:
 		defer db.recent.forget() // after it, so that nothing comes back
 		return db.applyErase(index, body)
@@ -294,6 +302,36 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 		return db.applyAudited(index, body)
 	}
 	return Result{}, fmt.Errorf("%w: unknown type %d", ErrEntry, kind)
+}
+
+// readDocument reads the content of an entryPut or entryDelete.
+func readDocument(body []byte) (kind, name string, value []byte, err error) {
+	kind, rest, err := readText(body)
+	if err != nil {
+		return "", "", nil, err
+	}
+	name, value, err = readText(rest)
+	return kind, name, value, err
+}
+
+// applyIf applies the change of a document that has the expected version.
+//
+// After a restart, the documents can be ahead of the entry, so that the comparison has another outcome than before. That is
+// harmless only because they also skip the change then. No other type of entry may depend on it.
+func (db *DB) applyIf(index uint64, body []byte) (Result, error) {
+	version, used := binary.Uvarint(body)
+	change := body[max(used, 0):]
+	if used <= 0 || len(change) == 0 || change[0] != entryPut && change[0] != entryDelete {
+		return Result{}, fmt.Errorf("%w: a condition needs a version and the change of a document", ErrEntry)
+	}
+	kind, name, _, err := readDocument(change[1:])
+	if err != nil {
+		return Result{}, err
+	}
+	if current, _ := db.Document(kind, name); current.Index != version {
+		return Result{Err: ErrDocumentChanged}, nil
+	}
+	return db.apply(index, change)
 }
 
 // applyEvents stores the rows of b that are not duplicates.

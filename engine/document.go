@@ -63,6 +63,9 @@ func NewDocumentStore() *DocumentStore {
 // ErrTooManyDocuments says that a document was not stored, because there are already MaxDocuments.
 var ErrTooManyDocuments = errors.New("there are too many documents")
 
+// ErrDocumentChanged says that an IfEntry had no effect, because its document has another version.
+var ErrDocumentChanged = errors.New("the document was changed meanwhile")
+
 // Put stores a client's document unless there are already MaxDocuments.
 func (d *DocumentStore) Put(doc Document) error {
 	d.mu.Lock()

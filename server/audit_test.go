@@ -204,6 +204,11 @@ func TestChangesWorkDuringAnUpgrade(t *testing.T) {
 		return nil
 	}
 	n.store = node.NewBackend(n.log, n.log.db, func() time.Time { return now().Add(time.Duration(minutes.Load()) * time.Minute) })
+	n.store.CheckVersion = func(entry []byte) error {
+		n.log.mu.Lock()
+		defer n.log.mu.Unlock()
+		return n.log.refuse(entry)
+	}
 	n.serve(n.store.Parts(), auditing(), n.log.db.Close)
 	require.Equal(t, 200, n.do("PUT", "/api/boards/sales", []byte(`{"title":"Sales","tiles":[]}`)).status)
 	n.log.mu.Lock()

@@ -17,6 +17,9 @@ import (
 // Documents keeps small named values, such as saved queries and keys, in the log.
 type Documents interface {
 	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
+	// PutDocumentIf replaces only the version that the caller has read: Document.Index, or 0 if there was none. Otherwise it returns
+	// api.ErrConflict. A lock is not enough for that, because a write whose outcome was unknown can still be stored later.
+	PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (index uint64, err error)
 	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
 	Document(kind, name string) (Document, bool)
 	Documents(kind string) []Document // by name
@@ -151,7 +154,8 @@ func (s *Server) putSaved(ctx *fasthttp.RequestCtx, to target) error {
 	s.savingQuery.Lock() // all writes go through the leader
 	defer s.savingQuery.Unlock()
 	q := savedQuery{Owner: callerOf(ctx).name(), Created: s.opts.Now().UTC().Format(time.RFC3339)}
-	if d, exists := s.back.Documents.Document(query.QueryDocument, to.param); exists {
+	d, exists := s.back.Documents.Document(query.QueryDocument, to.param)
+	if exists {
 		if string(ctx.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)) == "*" {
 			return fail(fasthttp.StatusPreconditionFailed, "name_taken", "a saved query has the name %q already", quoted(to.param))
 		}
@@ -175,7 +179,7 @@ func (s *Server) putSaved(ctx *fasthttp.RequestCtx, to target) error {
 	}
 	wait, cancel := s.changeContext(ctx)
 	defer cancel()
-	index, err := s.back.Documents.PutDocument(wait, query.QueryDocument, to.param, value)
+	index, err := s.back.Documents.PutDocumentIf(wait, query.QueryDocument, to.param, d.Index, value)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ var DocumentedErrors = []ErrorGroup{
 		{"not_leader", "503", "This node lost leadership while it handled the request."},
 		{"shutting_down", "503", "The node is stopping."},
 		{"unknown", "503", "The connection to the leader broke. The events may or may not be stored; resending them is safe."},
+		{"conflict", "503", "Another change of the same board, flag, saved query or account came first."},
 		{"old_nodes", "503", "A node of the cluster runs an older version that does not support the request. Upgrade all nodes first."},
 		{"disk_full", "507", "The disk is full. Reads still work; writes resume when there is space."},
 		{"rate_limited", "429", "The key exceeded its rate."},

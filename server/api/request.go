@@ -14,6 +14,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"time"
 
@@ -70,6 +71,10 @@ type Failure struct {
 }
 
 func (f *Failure) Error() string { return f.Code + ": " + f.Message }
+
+// ErrConflict says that the log has rejected the change of a document, because another change came first. This node has applied
+// that one by now, so the same request can be sent again.
+var ErrConflict = Fail(http.StatusServiceUnavailable, "conflict", "another change came first; nothing was stored, send the request again")
 
 // Fail returns a *Failure.
 func Fail(status int, code, format string, args ...any) error {

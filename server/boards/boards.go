@@ -5,6 +5,7 @@ package boards
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -37,6 +38,9 @@ const (
 // Store stores documents and validates queries.
 type Store interface {
 	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
+	// PutDocumentIf and DeleteDocumentIf return api.ErrConflict if the document has another version, see server.Documents.
+	PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (index uint64, err error)
+	DeleteDocumentIf(ctx context.Context, kind, name string, version uint64) (index uint64, err error)
 	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
 	Document(kind, name string) (governance.Document, bool)
 	Documents(kind string) []governance.Document
@@ -75,8 +79,8 @@ type Tile struct {
 // API handles requests.
 type API struct {
 	store Store
-	// writing is held from comparing the current version until the new one is stored. All writes go
-	// through the leader.
+	// writing is held from reading the current version until the new one is stored. All writes go
+	// through the leader, so conflicts in the log are rare.
 	writing sync.Mutex
 	random  io.Reader // for public links
 }
@@ -87,22 +91,30 @@ func New(store Store, random io.Reader) *API { return &API{store: store, random:
 // tag returns the ETag of a board that was stored at a log index.
 func tag(index uint64) string { return `"` + strconv.FormatUint(index, 10) + `"` }
 
-// expect checks If-Match. "*" matches any existing board.
-func (a *API) expect(c *api.Request) error {
-	if c.IfMatch == "" {
-		return nil
-	}
+// expect returns the document of a board after it has checked If-Match; its Index is 0 if there is none. "*" matches any
+// existing board.
+func (a *API) expect(c *api.Request) (governance.Document, error) {
 	d, ok := a.store.Document(DocumentKind, c.Name)
 	switch {
+	case c.IfMatch == "":
 	case !ok:
-		return api.Fail(http.StatusPreconditionFailed, "changed",
+		return d, api.Fail(http.StatusPreconditionFailed, "changed",
 			"board %.100q does not exist any more; nothing was changed", c.Name)
 	case c.IfMatch != "*" && c.IfMatch != tag(d.Index):
-		return api.Fail(http.StatusPreconditionFailed, "changed",
+		return d, api.Fail(http.StatusPreconditionFailed, "changed",
 			"board %.100q was changed by somebody else (now %s, expected %.40s); read it again before you change it",
 			c.Name, tag(d.Index), c.IfMatch)
 	}
-	return nil
+	return d, nil
+}
+
+// explain returns the error of a write. After a conflict, If-Match may no longer hold.
+func (a *API) explain(c *api.Request, err error) error {
+	if !errors.Is(err, api.ErrConflict) {
+		return err
+	}
+	_, unexpected := a.expect(c)
+	return cmp.Or(unexpected, err)
 }
 
 func read(d governance.Document) (*Board, error) {
@@ -193,29 +205,30 @@ func (a *API) Put(c *api.Request) (any, error) {
 	}
 	a.writing.Lock()
 	defer a.writing.Unlock()
-	if err := a.expect(c); err != nil {
+	d, err := a.expect(c)
+	if err != nil {
 		return nil, err
 	}
+	b.Index = d.Index
 	b.Public = nil
-	if d, ok := a.store.Document(DocumentKind, c.Name); ok {
-		if current, err := read(d); err == nil {
-			b.Public = current.Public
-		}
+	if current, err := read(d); err == nil {
+		b.Public = current.Public
 	}
 	if err := a.put(c, &b); err != nil {
-		return nil, err
+		return nil, a.explain(c, err)
 	}
 	return b.withoutSecrets(), nil
 }
 
-// put stores a board under the name in the request. The caller holds writing.
+// put stores a board under the name in the request, in place of the version b.Index. The caller holds writing.
 func (a *API) put(c *api.Request, b *Board) error {
+	version := b.Index
 	b.Name, b.Index = "", 0
 	value, err := json.Marshal(b)
 	if err != nil {
 		return err
 	}
-	if c.Index, err = a.store.PutDocument(c.Context, DocumentKind, c.Name, value); err != nil {
+	if c.Index, err = a.store.PutDocumentIf(c.Context, DocumentKind, c.Name, version, value); err != nil {
 		return err
 	}
 	b.Name = c.Name
@@ -297,15 +310,16 @@ func checkTitle(what, text string) error {
 func (a *API) Delete(c *api.Request) (any, error) {
 	a.writing.Lock()
 	defer a.writing.Unlock()
-	if err := a.expect(c); err != nil {
-		return nil, err
-	}
-	found, index, err := a.store.DeleteDocument(c.Context, DocumentKind, c.Name)
+	d, err := a.expect(c)
 	if err != nil {
 		return nil, err
 	}
-	if !found {
+	if d.Index == 0 {
 		return nil, notFound(c.Name)
+	}
+	index, err := a.store.DeleteDocumentIf(c.Context, DocumentKind, c.Name, d.Index)
+	if err != nil {
+		return nil, a.explain(c, err)
 	}
 	for _, kind := range []string{LinkDocument, CommentsDocument} {
 		if err := a.deleteIfExists(c, kind); err != nil {

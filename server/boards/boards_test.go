@@ -28,6 +28,21 @@ func (m *memory) PutDocument(_ context.Context, kind, name string, value []byte)
 	return m.index, nil
 }
 
+func (m *memory) PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (uint64, error) {
+	if m.docs[kind+"/"+name].Index != version {
+		return 0, api.ErrConflict
+	}
+	return m.PutDocument(ctx, kind, name, value)
+}
+
+func (m *memory) DeleteDocumentIf(ctx context.Context, kind, name string, version uint64) (uint64, error) {
+	if m.docs[kind+"/"+name].Index != version {
+		return 0, api.ErrConflict
+	}
+	_, index, err := m.DeleteDocument(ctx, kind, name)
+	return index, err
+}
+
 func (m *memory) DeleteDocument(_ context.Context, kind, name string) (bool, uint64, error) {
 	_, ok := m.docs[kind+"/"+name]
 	delete(m.docs, kind+"/"+name)

@@ -30,25 +30,25 @@ type Comment struct {
 	At   time.Time `json:"at"`
 }
 
-func (a *API) commentsOn(board string) ([]Comment, error) {
-	comments := []Comment{}
+// commentsOn returns the comments on a board, and the version of their document.
+func (a *API) commentsOn(board string) (comments []Comment, version uint64, err error) {
+	comments = []Comment{}
 	if _, ok := a.store.Document(DocumentKind, board); !ok {
-		return nil, notFound(board)
+		return nil, 0, notFound(board)
 	}
-	if d, ok := a.store.Document(CommentsDocument, board); ok {
-		if err := json.Unmarshal(d.Value, &comments); err != nil {
-			return nil, err
-		}
+	d, ok := a.store.Document(CommentsDocument, board)
+	if ok {
+		err = json.Unmarshal(d.Value, &comments)
 	}
-	return comments, nil
+	return comments, d.Index, err
 }
 
-func (a *API) putComments(c *api.Request, comments []Comment) (any, error) {
+func (a *API) putComments(c *api.Request, version uint64, comments []Comment) (any, error) {
 	value, err := json.Marshal(comments)
 	if err != nil {
 		return nil, err
 	}
-	if c.Index, err = a.store.PutDocument(c.Context, CommentsDocument, c.Name, value); err != nil {
+	if c.Index, err = a.store.PutDocumentIf(c.Context, CommentsDocument, c.Name, version, value); err != nil {
 		return nil, err
 	}
 	return map[string][]Comment{"comments": comments}, nil
@@ -56,7 +56,7 @@ func (a *API) putComments(c *api.Request, comments []Comment) (any, error) {
 
 // ListComments returns the comments on a board, oldest first.
 func (a *API) ListComments(c *api.Request) (any, error) {
-	comments, err := a.commentsOn(c.Name)
+	comments, _, err := a.commentsOn(c.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (a *API) AddComment(c *api.Request) (any, error) {
 	}
 	a.writing.Lock()
 	defer a.writing.Unlock()
-	comments, err := a.commentsOn(c.Name)
+	comments, version, err := a.commentsOn(c.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (a *API) AddComment(c *api.Request) (any, error) {
 	for len(comments) > maxComments || textBytes(comments) > MaxBoardBytes {
 		comments = comments[1:]
 	}
-	return a.putComments(c, comments)
+	return a.putComments(c, version, comments)
 }
 
 func textBytes(comments []Comment) (n int) {
@@ -108,7 +108,7 @@ func textBytes(comments []Comment) (n int) {
 func (a *API) DeleteComment(c *api.Request) (any, error) {
 	a.writing.Lock()
 	defer a.writing.Unlock()
-	comments, err := a.commentsOn(c.Name)
+	comments, version, err := a.commentsOn(c.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -116,5 +116,5 @@ func (a *API) DeleteComment(c *api.Request) (any, error) {
 	if len(others) == len(comments) {
 		return nil, api.Fail(http.StatusNotFound, "not_found", "board %.100q has no such comment", c.Name)
 	}
-	return a.putComments(c, others)
+	return a.putComments(c, version, others)
 }

@@ -173,6 +173,11 @@ func (s *settings) PutDocument(context.Context, string, string, []byte) (uint64,
 	return 0, errReadOnly
 }
 
+// PutDocumentIf implements server.Documents.
+func (s *settings) PutDocumentIf(context.Context, string, string, uint64, []byte) (uint64, error) {
+	return 0, errReadOnly
+}
+
 // DeleteDocument implements server.Documents.
 func (s *settings) DeleteDocument(context.Context, string, string) (bool, uint64, error) {
 	return false, 0, errReadOnly

@@ -185,6 +185,7 @@ func (f *Flag) experiments() (names []string) {
 
 // put stores a flag with the history of the version that it replaces. The caller holds f.writing.
 func (f *Flags) put(c *api.Request, flag *Flag) (any, error) {
+	stored, _ := f.store.Document(DocumentKind, c.Name) // first, and also if it is unreadable
 	previous, err := f.find(c.Name)
 	if err != nil {
 		previous = nil
@@ -193,8 +194,7 @@ func (f *Flags) put(c *api.Request, flag *Flag) (any, error) {
 		}
 	}
 	if c.IfMatch != "" && (previous == nil || c.IfMatch != "*" && c.IfMatch != tag(previous)) {
-		return nil, api.Fail(http.StatusPreconditionFailed, "changed",
-			"flag %.100q was changed by somebody else; read it again before you change it", c.Name)
+		return nil, errChanged(c.Name)
 	}
 	flag.History = nil
 	flag.Created = c.Now.UTC().Format(time.RFC3339)
@@ -210,12 +210,20 @@ func (f *Flags) put(c *api.Request, flag *Flag) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Index, err = f.store.PutDocument(c.Context, DocumentKind, c.Name, value); err != nil {
+	c.Index, err = f.store.PutDocumentIf(c.Context, DocumentKind, c.Name, stored.Index, value)
+	if errors.Is(err, api.ErrConflict) && c.IfMatch != "" && c.IfMatch != "*" {
+		return nil, errChanged(c.Name)
+	}
+	if err != nil {
 		return nil, err
 	}
 	flag.Index = c.Index
 	c.Tag = tag(flag)
 	return flag, nil
+}
+
+func errChanged(name string) error {
+	return api.Fail(http.StatusPreconditionFailed, "changed", "flag %.100q was changed by somebody else; read it again before you change it", name)
 }
 
 // bare returns the flag as a client would send it.

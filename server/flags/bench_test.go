@@ -19,7 +19,9 @@ type fixed struct {
 	documents []governance.Document
 }
 
-func (f *fixed) PutDocument(context.Context, string, string, []byte) (uint64, error) { return 0, nil }
+func (f *fixed) PutDocumentIf(context.Context, string, string, uint64, []byte) (uint64, error) {
+	return 0, nil
+}
 
 func (f *fixed) DeleteDocument(context.Context, string, string) (bool, uint64, error) {
 	return false, 0, nil

@@ -26,7 +26,7 @@ import (
 
 // Store stores documents.
 type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
+	PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (index uint64, err error)
 	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
 	Document(kind, name string) (governance.Document, bool)
 	Documents(kind string) []governance.Document

@@ -49,6 +49,8 @@ type Backend struct {
 	FS       vfs.FS      // for DataDir and backups; default: the operating system's
 	DataDir  string      // for Grep; "" if the data is in memory
 	OnDamage func(error) // called when a query finds a damaged file; may be nil
+	// CheckVersion returns an error if a node of the cluster is too old for an entry; nil: none is.
+	CheckVersion func(entry []byte) error
 
 	log   Log
 	db    *engine.DB
@@ -177,6 +179,33 @@ func (b *Backend) proposeWith(ctx context.Context, entry []byte, propose propose
 
 // PutDocument implements server.Documents.
 func (b *Backend) PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error) {
+	return b.putDocument(ctx, kind, name, value, engine.PutEntry(kind, name, value))
+}
+
+// PutDocumentIf implements server.Documents.
+func (b *Backend) PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (index uint64, err error) {
+	index, err = b.putDocument(ctx, kind, name, value, b.ifUnchanged(version, engine.PutEntry(kind, name, value)))
+	return index, conflictFailure(err)
+}
+
+// ifUnchanged makes the change of a document depend on its version. While a node is too old for that, the change has no condition:
+// the caller has just read that version on the leader, which is all that older nodes check.
+func (b *Backend) ifUnchanged(version uint64, change []byte) []byte {
+	conditional := engine.IfEntry(version, change)
+	if b.CheckVersion != nil && b.CheckVersion(conditional) != nil {
+		return change
+	}
+	return conditional
+}
+
+func conflictFailure(err error) error {
+	if errors.Is(err, engine.ErrDocumentChanged) {
+		return api.ErrConflict
+	}
+	return err
+}
+
+func (b *Backend) putDocument(ctx context.Context, kind, name string, value, entry []byte) (index uint64, err error) {
 	if len(value) > engine.MaxDocumentBytes || len(name) > engine.MaxDocumentNameBytes {
 		return 0, fmt.Errorf("store %s %q: %w", kind, name, server.ErrTooLarge)
 	}
@@ -184,7 +213,7 @@ func (b *Backend) PutDocument(ctx context.Context, kind, name string, value []by
 		before, _ := b.db.Document(kind, name)
 		pending.Replaces(kind, name, before.Value, value)
 	}
-	_, index, err = b.propose(ctx, engine.PutEntry(kind, name, value))
+	_, index, err = b.propose(ctx, entry)
 	if errors.Is(err, engine.ErrTooManyDocuments) {
 		return 0, api.Fail(http.StatusConflict, "too_many_documents", "the server has %d documents, which is the limit; delete saved queries, dashboards or keys",
 			engine.MaxDocuments)
@@ -194,6 +223,16 @@ func (b *Backend) PutDocument(ctx context.Context, kind, name string, value []by
 
 // DeleteDocument implements server.Documents.
 func (b *Backend) DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error) {
+	return b.deleteDocument(ctx, kind, name, engine.DeleteEntry(kind, name))
+}
+
+// DeleteDocumentIf implements boards.Store.
+func (b *Backend) DeleteDocumentIf(ctx context.Context, kind, name string, version uint64) (index uint64, err error) {
+	_, index, err = b.deleteDocument(ctx, kind, name, b.ifUnchanged(version, engine.DeleteEntry(kind, name)))
+	return index, conflictFailure(err)
+}
+
+func (b *Backend) deleteDocument(ctx context.Context, kind, name string, entry []byte) (found bool, index uint64, err error) {
 	if pending := audit.Of(ctx); pending != nil {
 		before, exists := b.db.Document(kind, name)
 		if !exists {
@@ -201,7 +240,7 @@ func (b *Backend) DeleteDocument(ctx context.Context, kind, name string) (found 
 		}
 		pending.Replaces(kind, name, before.Value, nil)
 	}
-	result, index, err := b.propose(ctx, engine.DeleteEntry(kind, name))
+	result, index, err := b.propose(ctx, entry)
 	return result.Found, index, err
 }
 

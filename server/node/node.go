@@ -138,6 +138,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.BackupDir != "" {
 		n.backend.KeepBackups(datadir.Backups{Dir: cfg.BackupDir, KeysDir: cfg.BackupKeys}, cfg.EraseWithin, n.log)
 	}
+	n.backend.CheckVersion = n.raft.CheckVersion
 	n.backend.OnDamage = n.checks.checker.Suspect
 	n.archive = cfg.Archive.open(cfg, fsys, n.backend)
 	n.openACME()
