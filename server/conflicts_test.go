@@ -84,3 +84,20 @@ func TestDocumentsCanBeChangedWhileNodesAreTooOldForConditions(t *testing.T) {
 	require.Equal(t, 412, n.do("PUT", "/api/boards/x", board, "If-Match", first).status)
 	require.Equal(t, 200, n.do("DELETE", "/api/boards/x", nil, "If-Match", second.header.Get("ETag")).status)
 }
+
+func TestAChangeOfAnAccountDoesNotUndoOneThatWasStoredLate(t *testing.T) {
+	n := start(t, server.Options{})
+	owner := browser{testNode: n}.invite("olga@shop.example", "owner")
+	for _, c := range []struct{ email, method, body string }{
+		{"disabled@shop.example", "PUT", `{"disabled":true}`},
+		{"deleted@shop.example", "DELETE", ""},
+	} {
+		leaving := owner.invite(c.email, "analyst")
+		id := leaving.ask("GET", "/api/account", "").json(t)["id"].(string)
+		n.storeLate("member")
+		require.Equal(t, "unknown", owner.ask(c.method, "/api/members/"+id, c.body).errorCode(t))
+		renamed := leaving.ask("PUT", "/api/account", `{"name":"still here"}`)
+		require.Equal(t, 401, leaving.ask("GET", "/api/account", "").status, c.email)
+		require.Equal(t, "conflict", renamed.errorCode(t))
+	}
+}

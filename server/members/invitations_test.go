@@ -26,6 +26,13 @@ func (r *racing) PutDocument(_ context.Context, kind, name string, value []byte)
 	return r.index, nil
 }
 
+func (r *racing) PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (uint64, error) {
+	if r.docs[kind+"/"+name].Index != version {
+		return 0, api.ErrConflict
+	}
+	return r.PutDocument(ctx, kind, name, value)
+}
+
 func (r *racing) DeleteDocument(_ context.Context, kind, name string) (bool, uint64, error) {
 	r.index++
 	_, found := r.docs[kind+"/"+name]

@@ -41,6 +41,8 @@ const (
 // Store stores documents.
 type Store interface {
 	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
+	// PutDocumentIf returns api.ErrConflict if the document has another version, see server.Documents.
+	PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (index uint64, err error)
 	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
 	Document(kind, name string) (governance.Document, bool)
 	Documents(kind string) []governance.Document
@@ -70,6 +72,8 @@ type Member struct {
 
 	TwoFactor twoFactor `json:"two_factor,omitzero"`
 	Passkeys  []passkey `json:"passkeys,omitempty"`
+
+	version uint64 // of the document that was read; 0 for a new account
 }
 
 // Display is how others see the member: by name, or by address without one.
@@ -158,6 +162,7 @@ func decode(d governance.Document) (*Member, error) {
 		return nil, api.Fail(http.StatusInternalServerError, "internal", "the account %.40s cannot be read: %v", d.Name, err)
 	}
 	m.ID = d.Name
+	m.version = d.Index
 	return &m, nil
 }
 
@@ -236,6 +241,7 @@ func (s *Members) find(matches func(*Member) bool) *Member {
 	return nil
 }
 
+// put stores an account, unless it has changed since it was read: a change whose outcome was unknown can be stored late.
 func (s *Members) put(ctx context.Context, m *Member) error {
 	stored := *m
 	stored.ID = ""
@@ -243,8 +249,12 @@ func (s *Members) put(ctx context.Context, m *Member) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.store.PutDocument(ctx, DocumentKind, m.ID, value)
-	return err
+	index, err := s.store.PutDocumentIf(ctx, DocumentKind, m.ID, m.version, value)
+	if err != nil {
+		return err
+	}
+	m.version = index
+	return nil
 }
 
 // view is a member as the API shows it.
