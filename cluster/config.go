@@ -81,6 +81,8 @@ type Config struct {
 	FS  vfs.FS // default: the operating system's
 	// Bootstrap creates a cluster of this node if Dir has no log.
 	Bootstrap bool
+	// MustHaveJoined makes Open fail with ErrOwnCluster if the log is that of a node that has never had a port for others.
+	MustHaveJoined bool
 	// ClusterID is the expected id of the log, or the id of a new one. Zero accepts any and
 	// generates a random one.
 	ClusterID logstore.ClusterID

@@ -62,6 +62,9 @@ type Node struct {
 	cuts pendingCuts
 }
 
+// ErrOwnCluster is wrapped if a node was to join others, but its log has begun a cluster, see Config.MustHaveJoined.
+var ErrOwnCluster = errors.New("the log belongs to a cluster of this node alone")
+
 // Open starts a node. Entries of the log that are not durable in the state machine are applied in
 // the background; see WaitReady.
 func Open(cfg Config, sm StateMachine) (*Node, error) {
@@ -167,6 +170,9 @@ func (n *Node) start(trans raft.Transport) error {
 		if servers[0].ID != self.ID {
 			return errors.Join(fmt.Errorf("the data in %s belongs to a single node named %s; use that name", n.cfg.Dir,
 				servers[0].ID), r.Shutdown().Error())
+		}
+		if hadNoPort := string(servers[0].Address) == n.cfg.ID; hadNoPort && n.cfg.MustHaveJoined {
+			return errors.Join(ErrOwnCluster, r.Shutdown().Error())
 		}
 		if last, durable := r.LastIndex(), n.sm.sm.DurableIndex(); durable > last {
 			return errors.Join(fmt.Errorf("the store in %s contains entry %d, but the log ends with entry %d, and there is no other node to get the rest from; restore a backup", n.cfg.Dir, durable, last), r.Shutdown().Error())

@@ -66,6 +66,12 @@ func Recover(ctx context.Context, o RecoverOptions) (r *Recovered, err error) {
 	return r, nil
 }
 
+// WasRecovered reports whether a data directory still has the log that Recover has replaced.
+func WasRecovered(fsys vfs.FS, dir string) bool {
+	_, err := fsys.Stat(filepath.Join(dir, cluster.LogDir) + recoveredSuffix)
+	return err == nil
+}
+
 func recoverInto(ctx context.Context, o RecoverOptions, db *engine.DB, r *Recovered) error {
 	log, snaps := filepath.Join(o.Dir, cluster.LogDir), filepath.Join(o.Dir, cluster.SnapshotsDir)
 	// An interrupted recovery has already moved the log; continue from there.

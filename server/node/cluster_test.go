@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/cluster/datadir"
+	"spoor/internal/vfs"
 	"spoor/server/node"
 )
 
@@ -37,5 +39,36 @@ func TestANewNodeReceivesTheStateOfAProject(t *testing.T) {
 				return strings.Contains(post(t, second+"/p/staging/api/query?consistency=stale", "trend count of view last 2d"), `"value":1`)
 			}, time.Minute, 20*time.Millisecond)
 		})
+	})
+}
+
+// restore backs up the node at a URL into its BackupDir, and restores that as the data of another one.
+func restore(t *testing.T, url string, from, to node.Config) {
+	require.Contains(t, post(t, url+"/api/admin/backup", `{"name":"b"}`), `"files"`)
+	_, err := datadir.Restore(t.Context(), vfs.OS(), filepath.Join(from.BackupDir, "b"), to.DataDir, to.ID, nil)
+	require.NoError(t, err)
+}
+
+func TestARestoredNodeRefusesToJoin(t *testing.T) {
+	founder := member(t, "n1")
+	founder.BackupDir = t.TempDir()
+	var restored node.Config
+	run(t, founder, func(url string) {
+		require.Contains(t, post(t, url+"/api/events", `{"eventName":"view","userId":"u1"}`), `"accepted":1`)
+		restored = member(t, "n2", url)
+		restore(t, url, founder, restored)
+	})
+	restored.Cluster.Raft = "127.0.0.1:0"
+	restored.Cluster.RaftAdvertise = "127.0.0.1:1"
+	for range 2 { // a supervisor starts it again
+		_, err := node.Open(t.Context(), restored)
+		require.ErrorContains(t, err, "To join, use an empty directory")
+	}
+
+	// A node that was recovered on purpose keeps its flags.
+	_, err := datadir.Recover(t.Context(), datadir.RecoverOptions{FS: vfs.OS(), Dir: restored.DataDir, NodeID: restored.ID, OnFatal: restored.OnFatal})
+	require.NoError(t, err)
+	run(t, restored, func(url string) {
+		require.Contains(t, post(t, url+"/api/query", "trend count of view last 2d"), `"value":1`)
 	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"spoor/cluster"
+	"spoor/cluster/datadir"
 	"spoor/cluster/logstore"
 	"spoor/cluster/membership"
 	"spoor/cluster/transport"
@@ -120,6 +121,8 @@ func (n *Node) joinCluster(ctx context.Context, raft *cluster.Config) (membershi
 	if raft.Bootstrap {
 		return options, nil
 	}
+	// The survivor of a cluster begins a new one, and keeps its flags.
+	raft.MustHaveJoined = !datadir.WasRecovered(n.fs, n.cfg.DataDir)
 	joined, err := n.hasLog(ctx)
 	if joined || err != nil {
 		return options, err

@@ -270,6 +270,9 @@ func (n *Node) openRaft(ctx context.Context, lost bool) (err error) {
 		return err
 	}
 	n.raft, err = cluster.Open(cfg, datadir.StateMachine{DB: n.db})
+	if errors.Is(err, cluster.ErrOwnCluster) {
+		return fmt.Errorf("--join: %s has the data of a restored backup or a single server, which cannot join another cluster. To join, use an empty directory: the node gets all data from the cluster. To start a new cluster with this data, leave out --join", n.cfg.DataDir)
+	}
 	if err != nil {
 		return err
 	}
