@@ -139,11 +139,11 @@ func (n *Node) newEntry(ctx context.Context) error {
 	req.Header.SetHost(id)
 	req.SetRequestURI(barrierPath)
 	if err := n.Call(ctx, id, req, resp); err != nil {
-		return err
+		return fmt.Errorf("%w, and the leader does not respond: %w", ErrNotLeader, err)
 	}
 	var answer readIndexAnswer
 	if resp.StatusCode() != fasthttp.StatusOK {
-		return fmt.Errorf("node %s: %.200s", id, resp.Body())
+		return fmt.Errorf("%w: node %s: %.200s", ErrNotLeader, id, resp.Body())
 	}
 	if err := json.Unmarshal(resp.Body(), &answer); err != nil {
 		return fmt.Errorf("the response of node %s: %w", id, err)

@@ -65,7 +65,12 @@ func (s *Server) postFlush(ctx *fasthttp.RequestCtx, _ target) error {
 func (s *Server) postCompact(ctx *fasthttp.RequestCtx, _ target) error {
 	work, stop := s.whilePresent(ctx, maxCompactionTime)
 	defer stop()
-	if err := s.back.Maintenance.Compact(work); err != nil {
+	err := s.back.Maintenance.Compact(work)
+	if errors.Is(err, ErrNotLeader) || errors.Is(err, ErrUnknown) {
+		return fail(fasthttp.StatusServiceUnavailable, "no_leader",
+			"the files are merged, but truncating the log needs a leader, and none has responded; send the request again").again()
+	}
+	if err != nil {
 		return err
 	}
 	respond(ctx, []byte(`{"compacted":true}`))

@@ -72,3 +72,13 @@ func TestARestoredNodeRefusesToJoin(t *testing.T) {
 		require.Contains(t, post(t, url+"/api/query", "trend count of view last 2d"), `"value":1`)
 	})
 }
+
+func TestACompactionWithoutALeaderCanBeSentAgain(t *testing.T) {
+	first, stopLeader := start(t, member(t, "n1"))
+	second, _ := start(t, member(t, "n2", first))
+	stopLeader() // the follower still takes it for the leader
+	status, text, header := client{t, second, http.Header{}}.do("POST", "/api/admin/compact", "")
+	require.Equal(t, http.StatusServiceUnavailable, status, text)
+	require.Contains(t, text, "truncating the log needs a leader")
+	require.NotEmpty(t, header.Get("Retry-After"))
+}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,25 +28,37 @@ func config(t *testing.T, dir string) node.Config {
 
 // run opens a node, calls use with its URL, and closes it.
 func run(t *testing.T, cfg node.Config, use func(url string)) {
+	url, stop := start(t, cfg)
+	defer stop()
+	use(url)
+}
+
+// start opens a node and waits until it is ready. It runs until stop is called, or the test ends.
+func start(t *testing.T, cfg node.Config) (url string, stop func()) {
 	ready := make(chan string, 1)
 	cfg.OnReady = func(url string) { ready <- url }
 	n, err := node.Open(t.Context(), cfg)
 	require.NoError(t, err)
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
+	ctx, cancel := context.WithCancel(t.Context())
 	stopped := make(chan error, 1)
-	go func() { stopped <- n.Run(ctx) }()
+	go func() {
+		stopped <- n.Run(ctx)
+		close(stopped)
+	}()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		require.NoError(t, <-stopped)
+		require.NoError(t, n.Close())
+	})
+	t.Cleanup(stop)
 	select {
-	case url := <-ready:
-		use(url)
+	case url = <-ready:
 	case err := <-stopped:
 		t.Fatalf("the node stopped before it was ready: %v", err)
 	case <-time.After(time.Minute):
-		t.Error("the node is not ready after a minute")
+		t.Fatal("the node is not ready after a minute")
 	}
-	stop()
-	require.NoError(t, <-stopped)
-	require.NoError(t, n.Close())
+	return url, stop
 }
 
 func post(t *testing.T, url, body string) string {
