@@ -265,6 +265,11 @@ func (e *Engine) runOn(ctx context.Context, view *engine.View, q *parser.Query, 
 	if c.AsOf, err = x.asOf(); err != nil {
 		return nil, err
 	}
+	if q.Kind != parser.KindEvents { // they calculate nothing
+		if err := dropOverflows(a); err != nil {
+			return nil, err
+		}
+	}
 	if keep && len(x.warnings) == 0 { // unknown names may be known with the next event
 		if size, ok := sizeOf(a); ok {
 			e.cache.Put(key, a, int64(len(key))+size)

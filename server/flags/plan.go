@@ -152,6 +152,9 @@ func (m moments) detectable(split []float64) *float64 {
 	variant := m.users * slices.Min(split[1:]) / 100
 	z := distuv.UnitNormal.Quantile(1-falsePositives/2) + distuv.UnitNormal.Quantile(1-falseNegatives)
 	change := z * math.Sqrt(m.variance*(1/control+1/variant)) / math.Abs(m.mean)
+	if math.IsInf(change, 0) || math.IsNaN(change) { // the square of a huge value has overflowed
+		return nil
+	}
 	return &change
 }
 

@@ -120,7 +120,11 @@ func (f *Feature) at(events []observation, values []any, at int64) any {
 	if f.Agg == parser.AggCount {
 		return float64(count)
 	}
-	return f.calculate(numbers)
+	value := f.calculate(numbers)
+	if number, ok := value.(float64); ok && (math.IsInf(number, 0) || math.IsNaN(number)) {
+		return nil // it has overflowed
+	}
+	return value
 }
 
 // calculate aggregates numbers. Of none, the sum is 0 and everything else is missing.
