@@ -268,6 +268,17 @@ func (r *Membership) IsRemoved(id string) bool {
 	return ok && rec.Removed
 }
 
+// Strangers returns the nodes that the data knows as members, although they are none of this cluster. So it comes from another
+// cluster, by a restore or a recovery.
+func (r *Membership) Strangers() (ids []string) {
+	for _, d := range r.store.Documents(nodeKind) {
+		if _, isMember := r.member(d.Name); !isMember && !r.IsRemoved(d.Name) {
+			ids = append(ids, d.Name)
+		}
+	}
+	return ids
+}
+
 func (r *Membership) putRecord(ctx context.Context, id string, rec Record) error {
 	return r.put(ctx, nodeKind, id, rec)
 }

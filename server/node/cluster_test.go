@@ -1,8 +1,10 @@
 package node_test
 
 import (
+	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -81,4 +83,29 @@ func TestACompactionWithoutALeaderCanBeSentAgain(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, status, text)
 	require.Contains(t, text, "truncating the log needs a leader")
 	require.NotEmpty(t, header.Get("Retry-After"))
+}
+
+func TestARestoredFounderWarnsThatItStartsASecondCluster(t *testing.T) {
+	logOf := func(cfg *node.Config) (read func() string) {
+		file, err := os.Create(filepath.Join(t.TempDir(), "log"))
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, file.Close()) })
+		cfg.Logger = slog.New(slog.NewTextHandler(file, nil))
+		return func() string {
+			text, err := os.ReadFile(file.Name())
+			require.NoError(t, err)
+			return string(text)
+		}
+	}
+	const warning = "started a new cluster with the data of another one"
+	founder, restored := member(t, "n1"), member(t, "n1")
+	founder.BackupDir = t.TempDir()
+	founderLog, restoredLog := logOf(&founder), logOf(&restored)
+	run(t, founder, func(url string) {
+		run(t, member(t, "n2", url), func(string) { restore(t, url, founder, restored) })
+	})
+	require.NotContains(t, founderLog(), warning)
+	run(t, restored, func(string) {})
+	require.Contains(t, restoredLog(), warning)
+	require.Contains(t, restoredLog(), "former_members=n2")
 }

@@ -153,6 +153,19 @@ func (n *Node) joinCluster(ctx context.Context, raft *cluster.Config) (membershi
 	return options, nil
 }
 
+// warnIfAlone tells the operator of a node that is a cluster of its own, and may be meant to be part of another one.
+func (n *Node) warnIfAlone() {
+	if n.raft.Peers() == nil || len(n.raft.Status().Nodes) > 1 {
+		return
+	}
+	const advice = "If that cluster still runs, stop this node, and join with an empty directory and a new --node-id"
+	if strangers := n.members.Strangers(); len(strangers) > 0 {
+		n.log.Warn("this node has started a new cluster with the data of another one. "+advice, "former_members", strings.Join(strangers, ", "))
+	} else if len(n.cfg.Cluster.Join) > 0 {
+		n.log.Warn("this node is a cluster of its own, and does not join the one of --join. " + advice)
+	}
+}
+
 // hasLog reports whether the node has log entries, and so has joined before. A node that stopped before
 // it received any joins again, perhaps with another address.
 func (n *Node) hasLog(ctx context.Context) (bool, error) {

@@ -403,6 +403,7 @@ func (n *Node) serve(ctx context.Context) error {
 	if n.cfg.Cluster.Raft == "" {
 		n.server.StartProjects(ctx)
 	}
+	n.warnIfAlone()
 	n.log.Info("ready")
 	n.cfg.OnReady(url)
 	if n.cfg.HTTP.Keys.NeedsOwner() {
