@@ -88,6 +88,22 @@ func TestClientsOfPostgreSQLReadEvents(t *testing.T) {
 			require.ErrorContains(t, err, problem, statement)
 		}
 
+		for _, zone := range []string{"'Europe/Berlin'", "2", "-3.5", "'UTC+1'", "interval '+02:00' hour to minute"} {
+			_, err := conn.Exec(t.Context(), "set time zone "+zone)
+			require.ErrorContains(t, err, "times are always in UTC", zone)
+		}
+		_, err = conn.Exec(t.Context(), "select set_config('TimeZone', 'Europe/Berlin', false)")
+		require.ErrorContains(t, err, "times are always in UTC")
+		for _, zone := range []string{"'UTC'", "'Etc/UTC'", "gmt", "0", "'+00:00'", "interval '+00:00' hour to minute", "default", "local"} {
+			_, err := conn.Exec(t.Context(), "set time zone "+zone)
+			require.NoError(t, err, zone)
+		}
+		// Some drivers send the zone of their machine when they connect. They are told which one counts.
+		local, err := pgx.Connect(t.Context(), fmt.Sprintf("postgres://bi:%s@%s/spoor?sslmode=disable&TimeZone=Europe/Berlin", readKey, cfg.Postgres))
+		require.NoError(t, err)
+		require.Equal(t, "UTC", local.PgConn().ParameterStatus("TimeZone"))
+		require.NoError(t, local.Close(t.Context()))
+
 		// A client that gives up stops its statement.
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()

@@ -101,6 +101,9 @@ func (t *translator) call(n node, s *scope) expr {
 	if over := n.child("over"); !over.isNone() {
 		tail += " over " + t.window(over, s)
 	}
+	if name == "set_config" && len(args) > 1 && args[1].isConstant && t.err == nil {
+		t.err = checkSetting(args[0].constant, args[1].constant)
+	}
 	if e, ok := t.special(name, args, n, s); ok {
 		e.text += tail
 		return e

@@ -341,7 +341,10 @@ func (s *Server) prepareOne(c *session, statement statementNode, declared []uint
 	case "VariableSetStmt":
 		value := ""
 		for _, arg := range n.children("args") {
-			value = arg.child("sval").text("sval")
+			value = settingValue(arg)
+			if err := checkSetting(n.text("name"), value); err != nil {
+				return nil, err
+			}
 		}
 		return tagged("SET", func() { c.set(n.text("name"), value) }), nil
 	case "VariableShowStmt":
