@@ -212,7 +212,7 @@ func (db *DB) Apply(index uint64, data []byte) Result {
 	}
 	result, err := db.apply(index, data)
 	if err != nil {
-		err = fmt.Errorf("apply log entry %d: %w", index, err)
+		err = db.rememberDamage(fmt.Errorf("apply log entry %d: %w", index, err))
 		db.fatal(err)
 		return Result{Err: err}
 	}

@@ -145,6 +145,7 @@ type DB struct {
 	flushes     flushes
 	compactions compactions
 	offloading  offloadState
+	suspects    suspects
 
 	erasures sync.Mutex // held by deletions, and by operations that must not run during one
 	filters  sync.Mutex // held while dedupe filters are written or replaced
@@ -331,6 +332,9 @@ func (db *DB) open() error {
 	}
 	if n := len(db.files.cold()); n > 0 && !db.cold.Has() {
 		db.log.Warn("segments of old days are in object storage, but none is configured: queries on those days will fail", "files", n)
+	}
+	if err := db.checkRemembered(db.run.ctx); err != nil {
+		return err
 	}
 	if err := db.loadFilters(); err != nil {
 		return err

@@ -207,7 +207,7 @@ func (db *DB) openFile(meta fileMeta) (*file, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open segment %s: %w", name, err)
 	}
-	r, err := segment.Open(h, h.Size(), meta.Name, db.cache)
+	r, err := db.openSegment(h, meta.Name)
 	if err != nil {
 		_ = h.Close()
 		return nil, err
@@ -274,7 +274,7 @@ func (db *DB) openWritten(fm fileMeta) (*file, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open segment %s: %w", fm.Name, err)
 	}
-	r, err := segment.Open(h, h.Size(), fm.Name, db.cache)
+	r, err := db.openSegment(h, fm.Name)
 	if err != nil {
 		_ = h.Close()
 		return nil, err

@@ -76,7 +76,7 @@ type held struct {
 func (r *Reader) Hold() (release func(), err error) {
 	b := make([]byte, r.size+encoding.Pad)
 	if _, err := r.src.ReadAt(b[:r.size], 0); err != nil {
-		return nil, fmt.Errorf("read segment %s: %w", r.name, err)
+		return nil, fmt.Errorf("read segment %s: %w", r.name, r.noted(err))
 	}
 	r.bytesRead.Add(r.size)
 	h := &held{file: b[:r.size]}

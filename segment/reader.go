@@ -49,6 +49,8 @@ type Reader struct {
 	blanks    atomic.Pointer[blanks]
 
 	memory *memory // nil for files
+
+	onCorrupt func(error) // may be nil
 }
 
 type dictKey struct {
@@ -116,15 +118,16 @@ func (r *Reader) regionIn(h *held, ref ref) ([]byte, error) {
 		return nil, corrupt("a region of %d bytes at %d in %d bytes", ref.len, ref.off, r.size)
 	}
 	if h != nil {
-		return h.region(ref)
+		b, err := h.region(ref)
+		return b, r.noted(err)
 	}
 	b := make([]byte, int(ref.len)+encoding.Pad)
 	if _, err := r.src.ReadAt(b[:ref.len], int64(ref.off)); err != nil {
-		return nil, err
+		return nil, r.noted(err)
 	}
 	r.bytesRead.Add(int64(ref.len))
 	if checksum(b[:ref.len]) != ref.crc {
-		return nil, corrupt("checksum mismatch in %d bytes at %d", ref.len, ref.off)
+		return nil, r.noted(corrupt("checksum mismatch in %d bytes at %d", ref.len, ref.off))
 	}
 	return b[:ref.len], nil
 }
@@ -355,17 +358,17 @@ func (r *Reader) page(off uint64, size uint32) ([]byte, error) {
 	if h := r.held.Load(); h != nil {
 		b, err := h.page(off, size)
 		if err != nil {
-			return nil, fmt.Errorf("read segment %s: %w", r.name, err)
+			return nil, fmt.Errorf("read segment %s: %w", r.name, r.noted(err))
 		}
 		return b, nil
 	}
 	b := make([]byte, int(size)+encoding.Pad)
 	if _, err := r.src.ReadAt(b[:size], int64(off)); err != nil {
-		return nil, fmt.Errorf("read segment %s: %w", r.name, err)
+		return nil, fmt.Errorf("read segment %s: %w", r.name, r.noted(err))
 	}
 	r.bytesRead.Add(int64(size))
 	if binary.LittleEndian.Uint32(b[size-4:]) != checksum(b[:size-4]) {
-		return nil, fmt.Errorf("read segment %s: %w", r.name, corrupt("checksum mismatch in the page at %d", off))
+		return nil, fmt.Errorf("read segment %s: %w", r.name, r.noted(corrupt("checksum mismatch in the page at %d", off)))
 	}
 	r.cache.set(k, cached{page: b, bytes: uint32(len(b))})
 	return b, nil

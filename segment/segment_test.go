@@ -425,3 +425,14 @@ func TestLookupsOfUnknownIDsStopReadingPages(t *testing.T) {
 		require.True(t, has(m.ids[i]))
 	}
 }
+
+func TestChecksumsCoverEveryByteOfAFileThatIsAlreadyOpen(t *testing.T) {
+	file := randomModel(rand.New(rand.NewPCG(4, 4)), 40, 2, 2, 10).write(t)
+	s := open(t, file)
+	require.NoError(t, s.VerifyChecksums(t.Context()))
+	for at := range file {
+		file[at] ^= 1
+		require.ErrorIs(t, s.VerifyChecksums(t.Context()), segment.ErrCorrupt, "byte %d of %d", at, len(file))
+		file[at] ^= 1
+	}
+}
