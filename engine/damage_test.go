@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/engine/objstore"
 	"spoor/internal/vfs"
 	"spoor/segment"
 	"spoor/segment/batch"
@@ -128,4 +129,93 @@ func TestABadSectorThatAStartReadsIsDamage(t *testing.T) {
 	require.NoError(t, db.Close())
 	_, err := Open(db.dir, db.opts)
 	require.ErrorIs(t, err, ErrDamaged)
+}
+
+// replicaCheck returns the error with which a replica check ends on this store.
+func replicaCheck(t testing.TB, db *DB) error {
+	t.Helper()
+	v, err := db.View()
+	require.NoError(t, err)
+	p := db.hashPoint(v, db.AppliedIndex())
+	defer p.Release()
+	_, err = p.Sum(t.Context(), nil)
+	return err
+}
+
+// offloadedStore has old days in an object store, and has passed a replica check.
+func offloadedStore(t *testing.T, disk vfs.FS, o Options) (*DB, *objects) {
+	far := newObjects()
+	o.FlushRows, o.Cold = 60, objstore.OffloadOptions{Store: far}
+	db, _, now := oldStore(t, disk, o)
+	t.Cleanup(func() { require.NoError(t, db.Close()) })
+	require.NoError(t, db.Offload(t.Context(), now))
+	require.NoError(t, replicaCheck(t, db))
+	return db, far
+}
+
+func firstFile(db *DB, is func(*file) bool) *file {
+	return db.files.current.files[slices.IndexFunc(db.files.current.files, is)]
+}
+
+func isLocal(f *file) bool { return !f.isCold() }
+
+func TestAReplicaCheckFindsDamageInWhatNoRowIsReadFrom(t *testing.T) {
+	disk := vfs.NewMem()
+	db, _ := offloadedStore(t, disk, Options{})
+	for _, f := range []*file{firstFile(db, isLocal), firstFile(db, (*file).isCold)} {
+		info, err := disk.Stat(f.path)
+		require.NoError(t, err)
+		for at := int64(0); at < info.Size(); at += 1 + info.Size()/40 {
+			flip(t, disk, f.path, at)
+			require.ErrorIs(t, replicaCheck(t, db), segment.ErrCorrupt, "byte %d of %s", at, f.path)
+			flip(t, disk, f.path, at)
+		}
+	}
+	require.NoError(t, replicaCheck(t, db))
+}
+
+func TestAReplicaCheckFindsDamagedAndMissingObjects(t *testing.T) {
+	db, far := offloadedStore(t, vfs.NewMem(), Options{})
+	key := db.objectKey(firstFile(db, (*file).isCold).meta.Name)
+	object := far.of[key]
+	object[20] ^= 1
+	require.ErrorIs(t, replicaCheck(t, db), segment.ErrCorrupt)
+	object[20] ^= 1
+	delete(far.of, key)
+	require.ErrorIs(t, replicaCheck(t, db), segment.ErrCorrupt)
+	far.of[key] = object
+	require.NoError(t, replicaCheck(t, db))
+	far.away = true
+	require.NoError(t, replicaCheck(t, db), "the rest can be compared without the object store")
+}
+
+func TestWhoeverReadsADamagedSegmentReportsIt(t *testing.T) {
+	disk, reports := &badSector{FS: vfs.NewMem()}, 0
+	db, far := offloadedStore(t, disk, Options{OnDamage: func(error) { reports++ }})
+	requireReported := func(err error) {
+		t.Helper()
+		require.ErrorIs(t, err, segment.ErrCorrupt)
+		require.Positive(t, reports)
+		require.Error(t, db.Damage())
+		reports = 0
+	}
+
+	local := firstFile(db, isLocal)
+	disk.name, disk.at = local.path, 20
+	requireReported(db.merge(t.Context(), []*file{local}))
+	disk.name = ""
+	require.NoError(t, replicaCheck(t, db))
+	require.NoError(t, db.Damage())
+
+	// The object store sends wrong bytes once, and the cache keeps them.
+	offloaded := firstFile(db, (*file).isCold)
+	object, at := far.of[db.objectKey(offloaded.meta.Name)], inFilter(t, offloaded)
+	offloaded.f.(*objstore.OffloadedSegment).DropCache()
+	object[at] ^= 1
+	_, err := offloaded.r.HasID(batch.ID{}, nil)
+	requireReported(err)
+	object[at] ^= 1
+	require.NoError(t, replicaCheck(t, db))
+	_, err = offloaded.r.HasID(batch.ID{}, nil)
+	require.NoError(t, err)
 }

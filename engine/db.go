@@ -70,6 +70,8 @@ type Options struct {
 	// OnHash is called by Apply with the state at a HashEntry. It must return quickly and release
 	// the state. It may be nil.
 	OnHash func(*HashPoint)
+	// OnDamage is called whenever a read finds damage in a segment. It must not block or call the store. It may be nil.
+	OnDamage func(error)
 	// ManualCompaction disables background compaction; call Compact.
 	ManualCompaction bool
 	// Random is the source of the secret of a new store, see idKey. Default: the system's. It does

@@ -357,6 +357,7 @@ func (db *DB) fetch(ctx context.Context, l *state, f *file) error {
 	if err := vfs.WriteAtomic(db.fs, db.pathOf(name), func(w io.Writer) error {
 		return f.f.(*objstore.OffloadedSegment).Whole(ctx, f.meta.Cold, w)
 	}); err != nil {
+		db.suspect(f.meta.Name, asCorrupt(err))
 		return fmt.Errorf("fetch %s of %s: %w", f.meta.Name, dayText(f.meta.MinDay), err)
 	}
 	return db.swap(l, f, fileMeta{Name: name}, nil)

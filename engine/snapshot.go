@@ -425,6 +425,7 @@ func (db *DB) Swap(s *Staged) error {
 	before := db.state()
 	db.content.Store(s.state)
 	db.recent.forget()
+	db.suspects.acquit(db.suspects.list())
 	db.adopt(s.m)
 	db.progress.lastErasure, db.compactions.purged = 0, purgeState{}
 	db.saved.documentsChanged.Store(false)

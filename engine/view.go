@@ -405,9 +405,25 @@ func (p *HashPoint) Index() uint64 { return p.sum.AppliedIndex }
 // replaced after the entry. Other deletions do not disturb it.
 var ErrDisturbed = errors.New("data was deleted while the state was hashed")
 
-// Sum reads every event of the state. It calls rest regularly, so that others can use the
+// Sum verifies the files and reads every event of the state. It calls rest regularly, so that others can use the
 // processor.
 func (p *HashPoint) Sum(ctx context.Context, rest func()) (*StateHash, error) {
+	suspects := p.db.suspects.list()
+	f, err := findDamage(ctx, p.view.files.files, suspects, p.Index())
+	if p.db.state() != p.live {
+		return nil, ErrDisturbed
+	}
+	if errors.Is(err, segment.ErrCorrupt) {
+		p.db.suspects.add(f.meta.Name, err) // without OnDamage, which would start another check
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.db.suspects.acquit(suspects)
+	return p.sumRows(ctx, rest)
+}
+
+func (p *HashPoint) sumRows(ctx context.Context, rest func()) (*StateHash, error) {
 	rows := p.view.rowHasher()
 	rows.Rest = rest
 	rows.texts = p.ids

@@ -87,11 +87,22 @@ func (f *OffloadedSegment) Whole(ctx context.Context, sum string, w io.Writer) e
 	return f.tier.whole(ctx, f.key, f.size, sum, w)
 }
 
-// Close releases the segment after its last reader.
-func (f *OffloadedSegment) Close() error {
-	f.tier.closed.Add(1)
+// VerifyPlaceholder reads the list of the placeholder again. The extents have checksums of their own.
+func (f *OffloadedSegment) VerifyPlaceholder() error {
+	_, _, err := readStub(f.stub)
+	return err
+}
+
+// DropCache removes the blocks of the segment from the cache.
+func (f *OffloadedSegment) DropCache() {
 	if err := f.tier.cache.forget(f.number); err != nil {
 		f.tier.log.Error("the cache of offloaded segments may contain deleted data until the next start", "error", err)
 	}
+}
+
+// Close releases the segment after its last reader.
+func (f *OffloadedSegment) Close() error {
+	f.tier.closed.Add(1)
+	f.DropCache()
 	return f.stub.Close()
 }

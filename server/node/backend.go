@@ -19,7 +19,6 @@ import (
 	"spoor/engine/query/parser"
 	"spoor/engine/query/sql"
 	"spoor/internal/vfs"
-	"spoor/segment"
 	"spoor/server"
 	"spoor/server/api"
 	"spoor/server/archive/engines"
@@ -46,9 +45,8 @@ type Log interface {
 // Backend implements the interfaces of package server for one node: writes become log entries, reads go
 // to the engine. Set the exported fields before its first use.
 type Backend struct {
-	FS       vfs.FS      // for DataDir and backups; default: the operating system's
-	DataDir  string      // for Grep; "" if the data is in memory
-	OnDamage func(error) // called when a query finds a damaged file; may be nil
+	FS      vfs.FS // for DataDir and backups; default: the operating system's
+	DataDir string // for Grep; "" if the data is in memory
 	// CheckVersion returns an error if a node of the cluster is too old for an entry; nil: none is.
 	CheckVersion func(entry []byte) error
 
@@ -337,9 +335,7 @@ func (b *Backend) Grep(ctx context.Context, texts []string, progress engine.Prog
 
 // readFailure is queryFailure for errors of reading segment files.
 func (b *Backend) readFailure(err error) error {
-	if b.OnDamage != nil && errors.Is(err, segment.ErrCorrupt) {
-		b.OnDamage(err)
-	}
+	b.db.Suspect(err)
 	return queryFailure(err)
 }
 

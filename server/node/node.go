@@ -139,7 +139,6 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		n.backend.KeepBackups(datadir.Backups{Dir: cfg.BackupDir, KeysDir: cfg.BackupKeys}, cfg.EraseWithin, n.log)
 	}
 	n.backend.CheckVersion = n.raft.CheckVersion
-	n.backend.OnDamage = n.checks.checker.Suspect
 	n.archive = cfg.Archive.open(cfg, fsys, n.backend)
 	n.openACME()
 	options := n.httpOptions()
@@ -165,6 +164,7 @@ func (n *Node) openEngine() (err error) {
 		OnFatal:     cfg.OnFatal,
 		OnErased:    n.noteErased,
 		OnHash:      n.checks.checker.OnHash,
+		OnDamage:    n.checks.noteDamage,
 		Cold:        cfg.Archive.offloadOptions(n.fs),
 	})
 	return err
@@ -434,6 +434,7 @@ func (n *Node) startBackground() (stop func()) {
 	var running sync.WaitGroup
 	running.Go(func() { n.members.Run(ctx) })
 	running.Go(func() { n.cutErased(ctx) })
+	running.Go(func() { n.checks.reportDamage(ctx) })
 	if n.others != nil && n.raft.Peers() != nil {
 		running.Go(func() { n.others.follow(ctx) })
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"log/slog"
 	"path/filepath"
 	"sync/atomic"
@@ -31,6 +32,7 @@ type replicas struct {
 	checker   *replicacheck.Checker
 	leases    *statesync.Leases // snapshots that other nodes read
 	transport atomic.Pointer[transport.Transport]
+	damage    chan error // that the checker has not been told yet
 }
 
 func newReplicas(cfg ReplicaConfig, log *slog.Logger) *replicas {
@@ -38,7 +40,7 @@ func newReplicas(cfg ReplicaConfig, log *slog.Logger) *replicas {
 	if every <= 0 {
 		every = -1
 	}
-	return &replicas{cfg: cfg, log: log, checker: replicacheck.New(replicacheck.Options{
+	return &replicas{cfg: cfg, log: log, damage: make(chan error, 1), checker: replicacheck.New(replicacheck.Options{
 		Every:  every,
 		Repair: !cfg.NoRepair, Logger: log,
 	})}
@@ -70,6 +72,26 @@ func (r *replicas) start(node *cluster.Node, db *engine.DB) {
 		r.leases.Serve(port)
 	}
 	r.checker.Start(node, node.Peers())
+}
+
+// noteDamage implements engine.Options.OnDamage.
+func (r *replicas) noteDamage(err error) {
+	select {
+	case r.damage <- err:
+	default: // one check covers both
+	}
+}
+
+// reportDamage has the replicas checked whenever a read finds damage, until ctx ends.
+func (r *replicas) reportDamage(ctx context.Context) {
+	for {
+		select {
+		case err := <-r.damage:
+			r.checker.Suspect(err)
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // close is called before the node is closed.
