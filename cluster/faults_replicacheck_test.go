@@ -144,7 +144,7 @@ func TestAReplicaThatHoldsSomethingElseTakesTheStateOfTheOthers(t *testing.T) {
 				}
 			}
 			require.Eventually(t, func() bool { v := g.round(); return v.Equal }, 2*settleTime, 50*time.Millisecond)
-			require.Positive(t, wrong.node.Status().Install.Done) // twice where a round came before the repair of the one before had ended
+			require.Positive(t, wrong.node.Status().Install.Done)
 			g.requireEqual(l)
 			b, err := json.Marshal(v)
 			require.NoError(t, err)

@@ -99,6 +99,8 @@ type Checker struct {
 	repaired map[string]int // consecutive repairs by node
 	counts   Counts
 	round    sync.Mutex // one at a time
+	// repairing says that this node is receiving the state of another one.
+	repairing bool
 	// suspected is when a read of this node last triggered a check.
 	suspected time.Time
 }
@@ -133,6 +135,11 @@ func New(o Options) *Checker {
 func (a *Checker) OnHash(p *engine.HashPoint) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.repairing { // the state is known to be wrong; saying so again could start a second repair when this one has ended
+		a.keep(Result{Index: p.Index(), Error: "it is being repaired"})
+		p.Release()
+		return
+	}
 	if a.busy || a.ctx.Err() != nil { // one at a time; there is no result for this entry
 		p.Release()
 		return
@@ -158,10 +165,15 @@ func (a *Checker) OnHash(p *engine.HashPoint) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.busy = false
-		if a.results = append(a.results, r); len(a.results) > keptResults {
-			a.results = a.results[1:]
-		}
+		a.keep(r)
 	})
+}
+
+// keep stores a result for the leader. The caller holds mu.
+func (a *Checker) keep(r Result) {
+	if a.results = append(a.results, r); len(a.results) > keptResults {
+		a.results = a.results[1:]
+	}
 }
 
 func pause(ctx context.Context, d time.Duration) {
@@ -278,14 +290,21 @@ func (a *Checker) repairSelf(from string) error {
 	if a.node == nil || a.ctx.Err() != nil {
 		return errors.New("this node is starting or shutting down")
 	}
+	if a.repairing {
+		return nil
+	}
 	for _, m := range a.node.Status().Nodes {
 		if m.ID == from {
 			a.counts.Repairs++
+			a.repairing = true
 			a.wg.Go(func() {
 				if err := a.node.ReplaceState(a.ctx, m); err != nil && a.ctx.Err() == nil {
 					a.opts.Logger.Error("cannot replace this node's corrupt state; the next check tries again", "from",
 						from, "error", err)
 				}
+				a.mu.Lock()
+				defer a.mu.Unlock()
+				a.repairing = false
 			})
 			return nil
 		}

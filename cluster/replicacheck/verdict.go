@@ -40,7 +40,7 @@ const (
 	Equal     = "equal"
 	Different = "different"
 	Damaged   = "damaged" // a file could not be read
-	Unknown   = "unknown" // did not respond, or data was deleted meanwhile; the next check will tell
+	Unknown   = "unknown" // did not respond, is being repaired, or data was deleted meanwhile; the next check will tell
 )
 
 // Partition is a part of the state: a UTC day of events, or persons, traits, documents or
