@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"math"
 	"path"
 	"slices"
@@ -315,6 +316,28 @@ func (v *version) release() {
 	for _, f := range v.files {
 		f.release()
 	}
+}
+
+// drain yields some files of the version, and releases all of them as early as it can: the others at once, and each of these
+// after its turn. So long work does not keep replaced files on the disk. The caller still calls release.
+func (v *version) drain(some []*file) iter.Seq[*file] {
+	return func(yield func(*file) bool) {
+		all := &version{files: v.files}
+		v.files = slices.Clone(some)
+		for _, f := range v.files {
+			f.acquire()
+		}
+		all.release()
+		for len(v.files) > 0 && yield(v.files[0]) {
+			v.files[0].release()
+			v.files = v.files[1:]
+		}
+	}
+}
+
+// offloaded returns the files that are in object storage.
+func (v *version) offloaded() []*file {
+	return slices.DeleteFunc(slices.Clone(v.files), func(f *file) bool { return !f.isCold() })
 }
 
 // level0 counts the files that were not merged yet.

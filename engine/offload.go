@@ -185,7 +185,7 @@ func (db *DB) offloadOld(ctx context.Context, now time.Time) error {
 		return err
 	}
 	var failed error
-	for _, f := range old {
+	for f := range v.drain(old) {
 		if db.offloading.wanted.Load() > 0 {
 			break // continue in the next round
 		}
@@ -377,11 +377,13 @@ func (db *DB) fetchRecent(ctx context.Context, now time.Time) error {
 	first := segment.Day(now.UnixMicro()) - int32(rules.Local) + 1
 	v := db.files.acquire()
 	defer v.release()
-	for _, f := range slices.Backward(v.files) {
+	newestFirst := v.offloaded()
+	slices.Reverse(newestFirst)
+	for f := range v.drain(newestFirst) {
 		if db.offloading.wanted.Load() > 0 || db.state() != l {
 			break // continue in the next round
 		}
-		if !f.isCold() || rules.Local != 0 && f.meta.MaxDay < first {
+		if rules.Local != 0 && f.meta.MaxDay < first {
 			continue
 		}
 		if free, err := db.fs.FreeBytes(db.dir); err == nil && free < uint64(f.meta.Bytes)+fetchReserveBytes {
@@ -445,8 +447,8 @@ func (db *DB) fetchDue(ctx context.Context, l *state, set *erasure.Set) error {
 func (db *DB) fetchAll(ctx context.Context, l *state, set *erasure.Set, fetched func() error) error {
 	v := db.files.acquire()
 	defer v.release()
-	for _, f := range v.files {
-		if !f.isCold() || db.state() != l {
+	for f := range v.drain(v.offloaded()) {
+		if db.state() != l {
 			continue
 		}
 		due, err := set.Due(f.r, f.history())

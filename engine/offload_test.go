@@ -789,3 +789,36 @@ func TestADeletionReachesOldDaysOneByOneWhileOthersFollow(t *testing.T) {
 	require.Equal(t, offloaded-1, fewest)
 	require.NoError(t, db.Close())
 }
+
+func TestEachSegmentLeavesTheDiskBeforeTheNextOneIsUploaded(t *testing.T) {
+	ctx, far, disk := t.Context(), newObjects(), vfs.NewMem()
+	db, _, now := oldStore(t, disk, Options{FlushRows: 60, Cold: coldOptions(far)})
+	most := 0 // segments on the disk that the store no longer has
+	far.fails = func() bool {
+		entries, err := disk.ReadDir(db.dir)
+		require.NoError(t, err)
+		unused := coldFiles(db) - len(db.files.current.files)
+		for _, e := range entries {
+			if strings.HasSuffix(e.Name(), segmentSuffix) {
+				unused++
+			}
+		}
+		most = max(most, unused)
+		return false
+	}
+
+	require.NoError(t, db.Offload(ctx, now.AddDate(0, 0, -8)))
+	first := coldFiles(db)
+	require.Greater(t, first, 2)
+	require.Zero(t, most)
+
+	// The same in a round that begins with a deletion in offloaded segments.
+	entry, err := EraseEntry(&erasure.Request{ID: "deep", Kind: erasure.Field, Fields: []string{"properties.deep"}})
+	require.NoError(t, err)
+	require.NoError(t, db.Apply(db.AppliedIndex()+1, entry).Err)
+	require.NoError(t, db.purgeDue(ctx, now, true))
+	require.NoError(t, db.Offload(ctx, now))
+	require.Greater(t, coldFiles(db), first+2)
+	require.Zero(t, most)
+	require.NoError(t, db.Close())
+}
