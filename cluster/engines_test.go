@@ -207,6 +207,17 @@ func (b *between) ReadAt(_ context.Context, name string, p []byte, off int64) er
 	return b.to.leases.ReadAt(b.id, name, p, off)
 }
 
+func (b *between) Digest(ctx context.Context) (engine.Hash, error) {
+	if err := b.open(); err != nil {
+		return engine.Hash{}, err
+	}
+	sum, err := b.to.leases.Digest(ctx, b.id, time.Hour)
+	if err != nil {
+		return engine.Hash{}, err
+	}
+	return *sum, nil
+}
+
 func (b *between) Close() {
 	if b.open() == nil {
 		b.to.leases.Release(b.id)

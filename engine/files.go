@@ -232,17 +232,29 @@ const writeBytes = 256 << 10
 func (db *DB) writeFile(inputs []rowSource, view *person.GraphSnapshot, level int, meta segment.Meta,
 	erased uint64,
 ) (*file, error) {
-	name := db.newName(segmentSuffix)
+	name, built, err := db.writeSegment(func(w io.Writer) (builtSegment, error) {
+		return buildSegment(w, inputs, db.state().identity, view, meta)
+	})
+	if err != nil || built.rows == 0 {
+		return nil, err
+	}
+	fm := fileMeta{Name: name, Level: level, Bytes: built.bytes, LongTexts: built.longTexts, First: meta.FirstIndex, Last: meta.LastIndex, Erased: erased}
+	return db.openWritten(fm)
+}
+
+// writeSegment durably writes a segment under a new name. It leaves no file if there are no rows.
+func (db *DB) writeSegment(build func(io.Writer) (builtSegment, error)) (name string, built builtSegment, err error) {
+	name = db.newName(segmentSuffix)
 	tmp := path.Join(db.dir, name+".tmp")
 	h, err := db.fs.Create(tmp)
 	if err != nil {
-		return nil, fmt.Errorf("write segment %s: %w", name, err)
+		return "", built, fmt.Errorf("write segment %s: %w", name, err)
 	}
 	buf := bufio.NewWriterSize(h, writeBytes)
-	built, err := buildSegment(buf, inputs, db.state().identity, view, meta)
+	built, err = build(buf)
 	if err == nil && built.rows == 0 {
 		_ = h.Close()
-		return nil, db.fs.Remove(tmp)
+		return "", built, db.fs.Remove(tmp)
 	}
 	if err == nil {
 		err = buf.Flush()
@@ -263,10 +275,9 @@ func (db *DB) writeFile(inputs []rowSource, view *person.GraphSnapshot, level in
 	}
 	if err != nil {
 		_ = db.fs.Remove(tmp)
-		return nil, fmt.Errorf("write segment %s: %w", name, err)
+		return "", built, fmt.Errorf("write segment %s: %w", name, err)
 	}
-	fm := fileMeta{Name: name, Level: level, Bytes: built.bytes, LongTexts: built.longTexts, First: meta.FirstIndex, Last: meta.LastIndex, Erased: erased}
-	return db.openWritten(fm)
+	return name, built, nil
 }
 
 // openWritten opens a new file and computes its entry for the manifest.

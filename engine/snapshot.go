@@ -224,11 +224,15 @@ func ReadSnapshot(manifest []byte) (files []SnapshotFile, applied uint64, err er
 	if err != nil {
 		return nil, 0, err
 	}
-	files = make([]SnapshotFile, 0, len(m.Backup))
+	return snapshotFiles(m), m.Applied, nil
+}
+
+func snapshotFiles(m *manifest) []SnapshotFile {
+	files := make([]SnapshotFile, 0, len(m.Backup))
 	for _, f := range m.Backup {
 		files = append(files, SnapshotFile{Name: f.Name, Bytes: f.Bytes, SHA256: f.SHA, Offloaded: f.Offloaded})
 	}
-	return files, m.Applied, nil
+	return files
 }
 
 var snapshotSuffixes = []string{segmentSuffix, identitySuffix, docsSuffix, person.TraitFileSuffix, deadletter.Suffix, audit.Suffix}
@@ -303,6 +307,8 @@ type Staged struct {
 	files []*file
 	state *state
 	names []string
+	// shared are offloaded files of the store whose placeholders and objects the new state has, too.
+	shared []*file
 }
 
 // Stage opens a snapshot whose files are in dir, each under its PulledName and with the listed
@@ -314,7 +320,10 @@ func (db *DB) Stage(ctx context.Context, snapshot []byte, dir string) (*Staged, 
 		return nil, err
 	}
 	s := &Staged{AppliedIndex: m.Applied, m: m}
-	if err := s.open(ctx, db, dir); err != nil {
+	if err = s.open(ctx, db, dir); err == nil {
+		err = s.buildFilters(db)
+	}
+	if err != nil {
 		s.Discard(db)
 		return nil, fmt.Errorf("open snapshot of log index %d: %w", m.Applied, err)
 	}
@@ -368,14 +377,35 @@ func (s *Staged) open(ctx context.Context, db *DB, dir string) error {
 			return fmt.Errorf("%s: %w", fm.Name, err)
 		}
 	}
+	return nil
+}
+
+func (s *Staged) buildFilters(db *DB) error {
 	s.state.filters = index.NewFilters(db.fs, db.dir, db.opts.firstFilterKeys)
-	return s.state.know(s.files, 0, segment.Day(m.LastReceived))
+	return s.state.know(s.files, 0, segment.Day(s.m.LastReceived))
+}
+
+// discard releases a staged file that no manifest names.
+func (f *file) discard() {
+	f.obsolete.Store(!f.isCold()) // placeholders stay until ForgetReceived, or belong to the store
+	f.release()
+}
+
+// takeShared makes sure that the old state does not remove placeholders that a manifest of the new one names.
+func (s *Staged) takeShared() {
+	for _, f := range s.shared {
+		f.obsolete.Store(false)
+		f.release()
+	}
+	s.shared = nil
 }
 
 // Discard releases a state that is not used. After Swap it does nothing.
 func (s *Staged) Discard(db *DB) {
 	for _, f := range s.files {
-		f.obsolete.Store(!f.isCold()) // placeholders stay until ForgetReceived
+		f.discard()
+	}
+	for _, f := range s.shared {
 		f.release()
 	}
 	for _, name := range s.names {
@@ -384,7 +414,7 @@ func (s *Staged) Discard(db *DB) {
 	if s.state != nil && len(s.names) > 0 { // otherwise it belongs to the store
 		s.state.close()
 	}
-	s.files, s.names = nil, nil
+	s.files, s.names, s.shared = nil, nil, nil
 }
 
 // Swap replaces the store's state with a staged one. After a crash, the store has one or the other.
@@ -408,6 +438,7 @@ func (db *DB) Swap(s *Staged) error {
 	if db.run.ctx.Err() != nil {
 		return ErrClosed
 	}
+	defer s.takeShared()
 	old, err := db.replaceManifest(s)
 	if err != nil {
 		db.adoptReceived(s.files) // a manifest on disk may name them

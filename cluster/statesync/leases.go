@@ -59,7 +59,16 @@ type lease struct {
 
 	used    time.Time // guarded by the lock of Leases, like the rest
 	readers int
-	over    bool // release it after the last reader
+	over    bool    // release it after the last reader
+	digest  *digest // nil until it is requested
+}
+
+// digest is the computation of a snapshot's digest.
+type digest struct {
+	cancel context.CancelFunc
+	done   chan struct{} // closed when sum or err is set
+	sum    engine.Hash
+	err    error
 }
 
 // NewLeases returns an empty set of leases. Close releases all of them.
@@ -138,6 +147,51 @@ func (l *Leases) Manifest(ctx context.Context, id string, wait time.Duration) ([
 	return x.s.Manifest, nil
 }
 
+// Digest returns the digest of the snapshot of a lease. A nil result without an error means that it is not ready after wait.
+func (l *Leases) Digest(ctx context.Context, id string, wait time.Duration) (*engine.Hash, error) {
+	d, err := l.beginDigest(id)
+	if err != nil {
+		return nil, err
+	}
+	t := time.NewTimer(wait)
+	defer t.Stop()
+	select {
+	case <-d.done:
+		return &d.sum, d.err
+	case <-t.C:
+		return nil, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// beginDigest returns the computation of a lease, or starts it.
+func (l *Leases) beginDigest(id string) (*digest, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	x := l.held[id]
+	if x == nil || l.ctx.Err() != nil {
+		return nil, ErrLease
+	}
+	x.used = l.opts.Now()
+	if x.digest != nil {
+		return x.digest, nil
+	}
+	ctx, cancel := context.WithCancel(l.ctx)
+	d := &digest{cancel: cancel, done: make(chan struct{})}
+	x.digest = d
+	x.readers++
+	l.wg.Go(func() {
+		defer close(d.done)
+		defer l.leave(id, x)
+		<-x.made
+		if d.err = x.err; d.err == nil {
+			d.sum, d.err = x.s.Digest(ctx)
+		}
+	})
+	return d, nil
+}
+
 var errNoPiece = errors.New("the snapshot has no such piece")
 
 // ReadAt reads a piece of a file of a lease.
@@ -184,6 +238,9 @@ func (l *Leases) Release(id string) {
 // end prevents new reads. The caller holds the lock.
 func (l *Leases) end(id string, x *lease) {
 	delete(l.held, id)
+	if x.digest != nil {
+		x.digest.cancel()
+	}
 	if x.over = true; x.readers == 0 {
 		x.free()
 	}
@@ -254,7 +311,12 @@ func (l *Leases) Close() {
 func (l *Leases) Serve(port *transport.Transport) {
 	port.Handle(pathState, l.serveManifest)
 	port.Handle(pathFile, l.serveFile)
-	port.Handle(pathRelease, func(call *fasthttp.RequestCtx) { l.Release(string(call.QueryArgs().Peek("lease"))) })
+	port.Handle(pathDigest, l.serveDigest)
+	port.Handle(pathRelease, l.serveRelease)
+}
+
+func (l *Leases) serveRelease(call *fasthttp.RequestCtx) {
+	l.Release(string(call.QueryArgs().Peek("lease")))
 }
 
 func (l *Leases) serveManifest(call *fasthttp.RequestCtx) {
@@ -271,6 +333,20 @@ func (l *Leases) serveManifest(call *fasthttp.RequestCtx) {
 		call.SetStatusCode(fasthttp.StatusAccepted)
 	default:
 		call.SetBody(manifest)
+	}
+}
+
+func (l *Leases) serveDigest(call *fasthttp.RequestCtx) {
+	sum, err := l.Digest(l.ctx, string(call.QueryArgs().Peek("lease")), manifestWait)
+	switch {
+	case errors.Is(err, ErrLease):
+		call.Error(err.Error(), fasthttp.StatusGone)
+	case err != nil:
+		call.Error(err.Error(), fasthttp.StatusServiceUnavailable)
+	case sum == nil:
+		call.SetStatusCode(fasthttp.StatusAccepted)
+	default:
+		call.SetBodyString(sum.String())
 	}
 }
 

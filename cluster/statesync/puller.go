@@ -41,6 +41,9 @@ type Options struct {
 	// Stores are directories with segments of this node, damaged or not. What a transfer finds there,
 	// it does not download. They need not exist.
 	Stores []string
+	// Damaged is the directory to which a store is moved if it is too damaged to be opened. While it exists, a transfer keeps its
+	// intact segments.
+	Damaged string
 	// Dial returns the state of a node.
 	Dial func(node, address string) (Source, error)
 	// BytesPerSecond limits the transfer rate; 0 means no limit.
@@ -54,12 +57,13 @@ type Puller struct {
 	db   *engine.DB
 	opts Options
 
-	mu          sync.Mutex  // one transfer at a time
-	unclean     bool        // whether Dir may contain files
-	staged      atomic.Bool // whether a state waits for Swap or Discard
-	done, total atomic.Int64
-	next        time.Time      // when the next byte may be requested
-	local       []localSegment // during a transfer
+	mu           sync.Mutex  // one transfer at a time
+	unclean      bool        // whether Dir may contain files
+	unrepairable atomic.Bool // whether a repair has failed since the last Swap, so that it takes a whole state
+	staged       atomic.Bool // whether a state waits for Swap or Discard
+	done, total  atomic.Int64
+	next         time.Time      // when the next byte may be requested
+	local        []localSegment // during a transfer
 }
 
 var _ cluster.StateReceiver = (*Puller)(nil)
@@ -90,7 +94,10 @@ type pulled struct {
 
 func (x *pulled) AppliedIndex() uint64 { return x.staged.AppliedIndex }
 
-func (x *pulled) Swap() error { return x.p.db.Swap(x.staged) }
+func (x *pulled) Swap() error {
+	x.p.unrepairable.Store(false)
+	return x.p.db.Swap(x.staged)
+}
 
 func (x *pulled) Discard() {
 	x.staged.Discard(x.p.db)
@@ -108,11 +115,25 @@ func (p *Puller) Fetch(ctx context.Context, from cluster.Member, atLeast uint64)
 		p.done.Store(0)
 		p.total.Store(0)
 	}()
+	if salvage := p.salvage(ctx); salvage != nil {
+		got, err := p.fetchFrom(ctx, from, atLeast, salvage)
+		salvage.Release()
+		if !errors.Is(err, errUnrepairable) || ctx.Err() != nil {
+			return got, err
+		}
+		p.unrepairable.Store(true)
+		p.opts.Logger.Warn("fetching a whole state", "reason", err)
+	}
+	return p.fetchFrom(ctx, from, atLeast, nil)
+}
+
+// fetchFrom receives the state of a node: what a salvage lacks, or all of it if that is nil.
+func (p *Puller) fetchFrom(ctx context.Context, from cluster.Member, atLeast uint64, salvage *engine.Salvage) (cluster.StateTransfer, error) {
 	src, err := p.opts.Dial(from.ID, from.Address)
 	if err != nil {
 		return nil, err
 	}
-	staged, err := p.fetch(ctx, src, atLeast)
+	staged, err := p.fetch(ctx, src, atLeast, salvage)
 	if err != nil {
 		src.Close()
 		return nil, err
@@ -121,7 +142,7 @@ func (p *Puller) Fetch(ctx context.Context, from cluster.Member, atLeast uint64)
 	return &pulled{p, src, staged}, nil
 }
 
-func (p *Puller) fetch(ctx context.Context, src Source, atLeast uint64) (*engine.Staged, error) {
+func (p *Puller) fetch(ctx context.Context, src Source, atLeast uint64, salvage *engine.Salvage) (*engine.Staged, error) {
 	began := time.Now()
 	manifest, err := src.Manifest(ctx)
 	if err != nil {
@@ -134,35 +155,46 @@ func (p *Puller) fetch(ctx context.Context, src Source, atLeast uint64) (*engine
 	if applied < atLeast {
 		return nil, fmt.Errorf("the snapshot covers the log up to entry %d, but entry %d is needed", applied, atLeast)
 	}
-	if err := p.opts.FS.MkdirAll(p.opts.Dir); err != nil {
-		return nil, err
+	var staged *engine.Staged
+	var moved int64
+	if salvage != nil {
+		staged, moved, err = p.repair(ctx, src, manifest, salvage)
+	} else if moved, err = p.download(ctx, src, files); err == nil {
+		staged, err = p.db.Stage(ctx, manifest, p.opts.Dir)
 	}
-	if err := p.prepare(files); err != nil {
-		return nil, err
-	}
-	p.local = p.localSegments()
-	defer func() { p.local = nil }()
-	moved := int64(0)
-	for i := range files {
-		n, err := p.receive(ctx, src, &files[i])
-		if err != nil {
-			return nil, fmt.Errorf("fetch %s: %w", files[i].Name, err)
-		}
-		moved += n
-	}
-	if err := p.opts.FS.SyncDir(p.opts.Dir); err != nil {
-		return nil, err
-	}
-	staged, err := p.db.Stage(ctx, manifest, p.opts.Dir)
 	if errors.Is(err, engine.ErrSourceDamaged) {
 		_ = p.opts.FS.RemoveAll(p.opts.Dir) // the same bytes would be found again
 	}
 	if err != nil {
 		return nil, err
 	}
-	p.opts.Logger.Info("fetched a state", "applied", applied, "files", len(files), "bytes", p.total.Load(), "pulled",
-		moved, "seconds", time.Since(began).Seconds())
+	total := int64(0)
+	for _, f := range files {
+		total += f.Bytes
+	}
+	p.opts.Logger.Info("fetched a state", "applied", applied, "files", len(files), "bytes", total, "pulled", moved,
+		"repair", salvage != nil, "seconds", time.Since(began).Seconds())
 	return staged, nil
+}
+
+// download gets files into Dir. moved is the number of bytes received.
+func (p *Puller) download(ctx context.Context, src Source, files []engine.SnapshotFile) (moved int64, err error) {
+	if err := p.opts.FS.MkdirAll(p.opts.Dir); err != nil {
+		return 0, err
+	}
+	if err := p.prepare(files); err != nil {
+		return 0, err
+	}
+	p.local = p.localSegments()
+	defer func() { p.local = nil }()
+	for i := range files {
+		n, err := p.receive(ctx, src, &files[i])
+		if err != nil {
+			return 0, fmt.Errorf("fetch %s: %w", files[i].Name, err)
+		}
+		moved += n
+	}
+	return moved, p.opts.FS.SyncDir(p.opts.Dir)
 }
 
 // prepare deletes unneeded files and checks the disk space.

@@ -9,6 +9,7 @@
 //
 //	POST /cluster/state?lease=ID                         the manifest, see engine.ReadSnapshot; 202 while it is created
 //	GET  /cluster/state/file?lease=ID&name=&from=&bytes= a piece of a file, at most MaxPieceBytes
+//	POST /cluster/state/digest?lease=ID                  see engine.Snapshot.Digest; 202 while it is computed
 //	POST /cluster/state/release?lease=ID
 package statesync
 
@@ -24,12 +25,14 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/cluster/transport"
+	"spoor/engine"
 )
 
 // Paths of requests between nodes.
 const (
 	pathState   = "/cluster/state"
 	pathFile    = "/cluster/state/file"
+	pathDigest  = "/cluster/state/digest"
 	pathRelease = "/cluster/state/release"
 )
 
@@ -38,7 +41,7 @@ const (
 	MaxPieceBytes = 4 << 20
 	// maxManifestBytes fits in one response: about 50,000 files.
 	maxManifestBytes = 16 << 20
-	// manifestWait is how long a request waits for a manifest.
+	// manifestWait is how long a request waits for a manifest or a digest.
 	manifestWait = 10 * time.Second
 )
 
@@ -49,6 +52,12 @@ type Source interface {
 	// ReadAt reads len(p) bytes of a file in the snapshot.
 	ReadAt(ctx context.Context, name string, p []byte, off int64) error
 	Close()
+}
+
+// Digester is a Source with which a damaged node can keep its intact segments.
+type Digester interface {
+	// Digest returns the digest of the snapshot. The first call reads all events.
+	Digest(ctx context.Context) (engine.Hash, error)
 }
 
 // ErrLease is wrapped when a snapshot is no longer held; take a new one.
@@ -92,16 +101,28 @@ func (r *remote) call(ctx context.Context, method, path string, query url.Values
 	}
 }
 
-func (r *remote) Manifest(ctx context.Context) (manifest []byte, err error) {
+func (r *remote) Manifest(ctx context.Context) ([]byte, error) { return r.await(ctx, pathState) }
+
+// Digest implements Digester. Older nodes do not know the path.
+func (r *remote) Digest(ctx context.Context) (digest engine.Hash, err error) {
+	text, err := r.await(ctx, pathDigest)
+	if err == nil {
+		err = digest.UnmarshalText(text)
+	}
+	return digest, err
+}
+
+// await repeats a request until its result is ready.
+func (r *remote) await(ctx context.Context, path string) (result []byte, err error) {
 	for {
 		within, cancel := context.WithTimeout(ctx, 2*manifestWait)
-		status, err := r.call(within, fasthttp.MethodPost, pathState, url.Values{}, func(body []byte) error {
-			manifest = append([]byte(nil), body...)
+		status, err := r.call(within, fasthttp.MethodPost, path, url.Values{}, func(body []byte) error {
+			result = append([]byte(nil), body...)
 			return nil
 		})
 		cancel()
 		if err != nil || status == fasthttp.StatusOK {
-			return manifest, err
+			return result, err
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err

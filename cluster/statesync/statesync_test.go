@@ -222,11 +222,11 @@ func TestACutConnectionAndACrashCostNoMoreThanThePieceOnItsWay(t *testing.T) {
 	require.NoError(t, behind.Close())
 }
 
-func must(b []byte, err error) []byte {
+func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
-	return b
+	return v
 }
 
 func TestBytesThatAreNotWhatWasListedAreNeverUsed(t *testing.T) {

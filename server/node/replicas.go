@@ -53,6 +53,7 @@ func (r *replicas) receiver(db *engine.DB, fsys vfs.FS, dataDir string) cluster.
 		FS:             fsys,
 		Dir:            filepath.Join(dataDir, statesync.Dir),
 		Stores:         []string{store, store + damagedSuffix},
+		Damaged:        store + damagedSuffix,
 		BytesPerSecond: r.cfg.PullBytes,
 		Logger:         r.log,
 		Dial: func(node, address string) (statesync.Source, error) {

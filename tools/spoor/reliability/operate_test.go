@@ -1,14 +1,18 @@
 package reliability
 
 import (
+	"bytes"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"spoor/segment"
 )
 
 // fill sends events of one writer in batches.
@@ -176,6 +180,44 @@ func TestADamagedNodeReceivesTheStoreOfAnotherOne(t *testing.T) {
 	require.False(t, p.await(), "it started")
 	require.Contains(t, p.out.String(), "no other node has this state")
 	require.NoError(t, os.WriteFile(manifest, b, 0o600))
+	verifies(t, g.data(1))
+}
+
+// TestANodeThatMeetsDamageWhileItLooksForDuplicatesRepairsItself overwrites the inner bytes of a segment, which a start does not read.
+func TestANodeThatMeetsDamageWhileItLooksForDuplicatesRepairsItself(t *testing.T) {
+	g := startGroup(t)
+	book := newLedger()
+	fill(t, g.at(0), book, 0, 3000)
+	g.settle()
+	g.at(1).ask("/api/admin/flush", "")
+	g.kill(1)
+	files, err := filepath.Glob(filepath.Join(g.data(1), "store", "*.seg"))
+	require.NoError(t, err)
+	for _, name := range files {
+		b, err := os.ReadFile(name)
+		require.NoError(t, err)
+		r, err := segment.Open(bytes.NewReader(b), int64(len(b)), name, nil)
+		require.NoError(t, err)
+		directory := r.Directory()
+		for i := 1; i < len(directory); i++ {
+			clear(b[directory[i-1].Off+directory[i-1].Len : directory[i].Off])
+		}
+		require.NoError(t, os.WriteFile(name, b, 0o600))
+	}
+	fill(t, g.at(0), book, 0, 500) // duplicates
+
+	p := g.launch(1)
+	select {
+	case <-p.exited:
+	case <-time.After(2 * time.Minute):
+		t.Fatalf("it goes on without knowing what is a duplicate: %s", p.out)
+	}
+	require.Contains(t, p.out.String(), "start this node again and it repairs itself")
+	p = g.launch(1)
+	require.True(t, p.await(), "%s", p.out)
+	g.settle()
+	book.check(p)
+	g.kill(0, 1, 2)
 	verifies(t, g.data(1))
 }
 
