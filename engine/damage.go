@@ -141,7 +141,11 @@ func (db *DB) checkRemembered(ctx context.Context) error {
 		if !slices.Contains(names, f.meta.Name) {
 			continue
 		}
-		if err := f.verifyLocal(ctx); err != nil {
+		err := f.verifyLocal(ctx)
+		if err == nil && f.isCold() {
+			err = f.verifyObject(ctx)
+		}
+		if err != nil && !errors.Is(err, objstore.ErrUnavailable) { // then the log waits, and finds out again
 			return err
 		}
 	}

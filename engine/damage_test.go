@@ -5,9 +5,11 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/engine/erasure"
 	"spoor/engine/objstore"
 	"spoor/internal/vfs"
 	"spoor/segment"
@@ -218,4 +220,32 @@ func TestWhoeverReadsADamagedSegmentReportsIt(t *testing.T) {
 	require.NoError(t, replicaCheck(t, db))
 	_, err = offloaded.r.HasID(batch.ID{}, nil)
 	require.NoError(t, err)
+}
+
+func TestAnUnlinkDoesNotWaitForAnObjectThatIsLost(t *testing.T) {
+	far := newObjects()
+	var stopped error
+	db, _, now := oldStore(t, vfs.NewMem(), Options{FlushRows: 60, Cold: coldOptions(far), OnFatal: func(err error) { stopped = err }})
+	user := ""
+	v, err := db.View()
+	require.NoError(t, err)
+	for _, row := range rowsIn(t, v) {
+		if row.user > user && row.anon != "" && row.time < scriptStart+5*segment.MicrosPerDay {
+			user = row.user
+		}
+	}
+	v.Release()
+	require.NoError(t, db.Offload(t.Context(), now))
+	objects := far.of
+	far.of = nil
+	defer time.AfterFunc(time.Minute, db.run.stop).Stop()
+	db.Apply(db.AppliedIndex()+1, eraseEntry(t, erasure.Request{ID: "er", Kind: erasure.Unlink, User: user}).data)
+	require.NoError(t, db.run.ctx.Err(), "it has waited")
+	require.ErrorIs(t, stopped, segment.ErrCorrupt)
+	require.NoError(t, db.Close())
+	_, err = Open(db.dir, db.opts)
+	require.ErrorIs(t, err, ErrDamaged)
+
+	far.of = objects
+	require.NoError(t, memStore(t, db.fs, db.opts).Close())
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -197,6 +198,9 @@ func (db *DB) awaitCold(v *View, r *erasure.Request) error {
 		_, err := db.regrouped(v, &plan)
 		if err == nil {
 			break
+		}
+		if errors.Is(err, segment.ErrCorrupt) { // waiting does not help
+			return err
 		}
 		db.log.Warn("unlink waits for object storage", "error", err)
 		select {
