@@ -278,8 +278,8 @@ func (t *trials) tell(ctx context.Context) error {
 			half := len(plot) / 2
 			plot = slices.Concat(earlier(plot[:half]), []step{{"upgrade", upgrade}}, plot[half:])
 		}
-		needsStore := slices.ContainsFunc(plot, func(s step) bool { return strings.Contains(s.name, "store-away") })
-		w.offloads = w.old == "" && (needsStore || story%2 == 0 && t.only == "" && s3Server() != "")
+		w.plainDisks = !happens(plot, "disk")
+		w.offloads = w.old == "" && (happens(plot, "store-away") || story%2 == 0 && t.only == "" && s3Server() != "")
 		at := time.Now()
 		result, err := w.play(ctx, r, plot, t.nodes)
 		err = errors.Join(err, w.close())

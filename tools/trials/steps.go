@@ -58,6 +58,11 @@ func earlier(plot []step) []step {
 	return slices.DeleteFunc(slices.Clone(plot), func(s step) bool { return newer.MatchString(s.name) })
 }
 
+// happens reports whether a plot has a step, alone or together with another one.
+func happens(plot []step, name string) bool {
+	return slices.ContainsFunc(plot, func(s step) bool { return slices.Contains(strings.Split(s.name, "+"), name) })
+}
+
 // both lets two steps happen at the same time.
 func both(a, b step) step {
 	return step{a.name + "+" + b.name, func(ctx context.Context, w *world, r *rand.Rand) (string, error) {
@@ -208,23 +213,39 @@ func pauseServer(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	return fmt.Sprintf("paused %s for %s", m.name(), d), nil
 }
 
+// diskFails gives a disk a fault for a while, and at least until the server has met it.
 func diskFails(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	faults := []struct {
 		name  string
-		fault diskFault
+		fault *diskFault
 	}{
-		{"full disk", diskFault{write: syscall.ENOSPC}},
-		{"read-only disk", diskFault{write: syscall.EROFS}},
-		{"broken disk", diskFault{write: syscall.EIO, read: syscall.EIO}},
-		{"disk with write errors", diskFault{write: syscall.EIO}},
-		{"slow disk", diskFault{delay: time.Duration(10+r.IntN(200)) * time.Millisecond}},
-		{"hanging disk", diskFault{delay: 20 * time.Second}},
+		{"full disk", &diskFault{calls: changes &^ removals, err: syscall.ENOSPC}},
+		{"read-only disk", &diskFault{calls: changes, err: syscall.EROFS}},
+		{"broken disk", &diskFault{calls: changes | reads, err: syscall.EIO}},
+		{"disk with read errors", &diskFault{calls: reads, err: syscall.EIO}},
+		{"disk with write errors", &diskFault{calls: writes, err: syscall.EIO}},
+		{"disk with sync errors", &diskFault{calls: syncs, err: syscall.EIO}},
+		{"slow disk", &diskFault{calls: changes, delay: time.Duration(10+r.IntN(200)) * time.Millisecond}},
+		{"hanging disk", &diskFault{calls: changes, delay: 20 * time.Second}},
 	}
 	f, m := faults[r.IntN(len(faults))], w.pick(r)
-	m.disk.fault.Store(&f.fault)
-	d := some(ctx, r, 12)
-	m.disk.fault.Store(nil)
-	return fmt.Sprintf("%s of %s for %s", f.name, m.name(), d), nil
+	m.disk.failing.Lock()
+	defer m.disk.failing.Unlock()
+	began := time.Now()
+	m.disk.fault.Store(f.fault)
+	defer m.disk.fault.Store(nil)
+	some(ctx, r, 12)
+	err := retry(ctx, 2*time.Minute, func() error { // another step may have paused the server, or removed it
+		if f.fault.calls == reads { // queries find most of what they need in memory
+			_, _ = m.ask(ctx, http.MethodPost, "/api/admin/flush", "")
+			_, _ = m.ask(ctx, http.MethodPost, "/api/admin/verify", "")
+		}
+		if f.fault.met.Load() == 0 && slices.Contains(w.all(), m) {
+			return errors.New("the server has not met the fault, so this step has tested nothing")
+		}
+		return nil
+	})
+	return fmt.Sprintf("%s of %s for %s, met by %d calls", f.name, m.name(), time.Since(began).Round(time.Second), f.fault.met.Load()), err
 }
 
 func clockJumps(ctx context.Context, w *world, r *rand.Rand) (string, error) {
@@ -548,6 +569,8 @@ func encryption(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	if w.old != "" {
 		return "no encryption in this version", nil
 	}
+	m.disk.failing.Lock() // an operator would repeat the command
+	defer m.disk.failing.Unlock()
 	m.working.Lock()
 	defer m.working.Unlock()
 	if err := m.end(syscall.SIGTERM); err != nil {
