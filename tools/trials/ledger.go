@@ -23,8 +23,9 @@ type ledger struct {
 	mu sync.Mutex
 
 	number int
-	acked  int // events 0 to acked-1 are stored
-	sent   int // events from acked to sent-1 may be stored
+	app    *app // sends the events through an SDK, and nothing else; nil: the client uses HTTP itself
+	acked  int  // events 0 to acked-1 are stored
+	sent   int  // events from acked to sent-1 may be stored
 
 	leavers  []leaver          // people who may ask to be deleted
 	setting  int               // version of the client's saved query
@@ -85,6 +86,9 @@ func pause(ctx context.Context, d time.Duration) {
 
 // send is the life of a client: it sends events, lets people leave, saves settings and asks for variants.
 func (l *ledger) send(ctx context.Context, w *world, r *rand.Rand) error {
+	if l.app != nil {
+		return l.app.use(ctx, r)
+	}
 	for ctx.Err() == nil {
 		var err error
 		switch r.IntN(9) {
@@ -437,7 +441,10 @@ func (m *machine) checkEvents(ctx context.Context, ledgers []*ledger) error {
 	for lines.Scan() {
 		var e struct {
 			EventID, EventName, UserID string
-			Properties                 struct{ N int }
+			Properties                 struct {
+				Client string
+				N      int
+			}
 		}
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
 			return fmt.Errorf("export: %w: %s", err, lines.Bytes())
@@ -445,6 +452,9 @@ func (m *machine) checkEvents(ctx context.Context, ledgers []*ledger) error {
 		if e.EventName == "visited" {
 			visited[e.UserID]++
 			continue
+		}
+		if e.Properties.Client != "" { // an SDK has chosen the eventId
+			e.EventID = fmt.Sprintf("%s-%d", e.Properties.Client, e.Properties.N)
 		}
 		var client, n int
 		if _, err := fmt.Sscanf(e.EventID, "%d-%d", &client, &n); err != nil || client >= len(seen) || n >= len(seen[client]) || n != e.Properties.N {

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -37,7 +38,7 @@ type options struct {
 	stories, steps              int
 	nodes, clients, days, sizes int
 	only, source, from, charts  string
-	keep, built                 string
+	keep, built, with           string
 	soak, fuzz, outage          time.Duration
 	kills, gigabytes            int
 	rate, visits                int
@@ -45,7 +46,7 @@ type options struct {
 	verbose                     bool
 }
 
-func readOptions(steps string) (o options) {
+func readOptions(steps string) (o options, err error) {
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix()), "first `story`; the next one has the next number")
 	flag.DurationVar(&o.length, "time", 10*time.Minute, "begin no more stories after this time")
 	flag.IntVar(&o.stories, "stories", 0, "end after this many stories")
@@ -53,6 +54,7 @@ func readOptions(steps string) (o options) {
 	flag.IntVar(&o.steps, "steps", 8, "steps of each story")
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the cluster")
 	flag.IntVar(&o.clients, "clients", 4, "clients that send events")
+	flag.StringVar(&o.with, "with", "", "more `clients` in stories: go and node send events through these SDKs. By default all, or none with -only")
 	flag.StringVar(&o.source, "source", ".", "source `directory` of spoor")
 	flag.StringVar(&o.from, "from", "", "`commit` of an earlier version; every third story begins with it and upgrades")
 	flag.IntVar(&o.days, "days", 0, "live through this many days with one server, instead of stories with a cluster")
@@ -71,15 +73,35 @@ func readOptions(steps string) (o options) {
 	flag.BoolVar(&o.optional, "if-possible", false, "succeed with a message if this machine cannot run the trials")
 	flag.BoolVar(&o.verbose, "v", false, "print each step")
 	flag.Parse()
-	return o
+	if o.with == "" && o.only == "" {
+		o.with = strings.Join(moreClients, ",")
+	}
+	hasStories := o.sizes == 0 && o.gigabytes == 0 && o.days == 0 && !o.attack && o.fuzz == 0
+	if o.with == "" || !hasStories {
+		o.with = "none"
+	}
+	for _, name := range strings.Split(o.with, ",") {
+		if name != "none" && !slices.Contains(moreClients, name) {
+			return o, fmt.Errorf("-with: no client is called %q; choose from %s, or none", name, strings.Join(moreClients, ", "))
+		}
+	}
+	return o, nil
 }
+
+// moreClients are those that -with chooses from.
+var moreClients = []string{"go", "node"}
+
+func (o *options) has(client string) bool { return slices.Contains(strings.Split(o.with, ","), client) }
 
 func run() (err error) {
 	var names []string
 	for _, s := range steps() {
 		names = append(names, s.name)
 	}
-	o := readOptions(strings.Join(names, ", "))
+	o, err := readOptions(strings.Join(names, ", "))
+	if err != nil {
+		return err
+	}
 
 	// The network and the disks exist only for this process and its children.
 	const inside = "SPOOR_TRIALS_INSIDE"
@@ -90,7 +112,7 @@ func run() (err error) {
 		} else if err != nil {
 			return err
 		}
-		if err := downloadModules(&o); err != nil {
+		if err := errors.Join(downloadModules(&o), installSDKs(&o)); err != nil {
 			return err
 		}
 		self := exec.Command("/proc/self/exe", os.Args[1:]...)
@@ -130,6 +152,9 @@ func run() (err error) {
 		if err := buildCommit(o.source, o.from, t.old); err != nil {
 			return err
 		}
+	}
+	if t.apps, err = buildApps(&t.options); err != nil {
+		return err
 	}
 	if t.network, err = newNetwork(); err != nil {
 		return err
@@ -219,7 +244,8 @@ func (t *trials) single(ctx context.Context) (name string, trial func(*world) er
 type trials struct {
 	options
 	binary  string
-	old     string // binary of an earlier version, or ""
+	old     string              // binary of an earlier version, or ""
+	apps    map[string][]string // commands by SDK
 	network *network
 }
 
@@ -227,6 +253,9 @@ func (t *trials) world(name string, clients int) (*world, error) {
 	dir := filepath.Join(t.keep, name)
 	remove(dir) // of an earlier run
 	w := newWorld(dir, t.binary, t.network, clients)
+	for _, sdk := range slices.Sorted(maps.Keys(t.apps)) {
+		w.addApp(sdk, t.apps[sdk])
+	}
 	w.say = func(format string, args ...any) {
 		if t.verbose {
 			fmt.Printf("  "+format+"\n", args...)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,6 +29,9 @@ type world struct {
 	network *network
 	ledgers []*ledger
 	flags   atomic.Bool // the experiment exists
+
+	apps     []*app           // of some ledgers
+	balancer *httptest.Server // in front of the machines; nil without apps
 
 	plainDisks bool          // disks cannot fail, and need no processor time
 	rest       time.Duration // longest pause of a client between requests
@@ -227,9 +231,10 @@ func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int)
 	if _, err := w.insist(ctx, r, http.MethodPut, counterPath, board(0)); err != nil {
 		return result, err
 	}
+	var running sync.WaitGroup
+	defer running.Wait()
 	clients, stop := context.WithCancel(ctx)
 	defer stop()
-	var running sync.WaitGroup
 	failures := make(chan error, len(w.ledgers)+3)
 	run := func(f func(context.Context, *rand.Rand) error) {
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
@@ -242,6 +247,11 @@ func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int)
 	}
 	for _, l := range w.ledgers {
 		l.lastWrite = time.Now()
+	}
+	if err := w.startApps(); err != nil {
+		return result, err
+	}
+	for _, l := range w.ledgers {
 		run(func(ctx context.Context, r *rand.Rand) error { return l.send(ctx, w, r) })
 	}
 	run(w.askQuestions)
@@ -284,6 +294,12 @@ func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int)
 	case err := <-failures:
 		return result, err
 	default:
+	}
+	for _, a := range w.apps {
+		if err := a.drain(ctx); err != nil {
+			return result, err
+		}
+		w.say("the SDK for %s has delivered %d events; its app was killed %d times", a.sdk, a.ledger.acked, a.kills)
 	}
 	result.events, _ = w.totals()
 	for _, l := range w.ledgers {
@@ -369,8 +385,14 @@ func (w *world) onAll(f func(*machine) error) error {
 
 // close ends everything that is left. It returns an error if a server has panicked or run out of memory.
 func (w *world) close() (err error) {
+	for _, a := range w.apps {
+		a.kill()
+	}
 	for _, m := range w.all() {
 		err = errors.Join(err, m.close())
+	}
+	if w.balancer != nil {
+		w.balancer.Close()
 	}
 	if w.objects != nil {
 		w.objects.kill()
