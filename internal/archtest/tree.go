@@ -129,8 +129,8 @@ func layers() (names []string) {
 	return names
 }
 
-// testCode are packages that only tests may import.
-var testCode = []string{"engine/query/oracle", "engine/objstore/objstoretest", "server/kafka/kafkatest", "server/collect/collecttest"}
+// testCode are packages that only tests may import, and that may import each other.
+var testCode = []string{"engine/query/oracle", "engine/objstore/objstoretest", "server/kafka/kafkatest", "server/collect/collecttest", "tools/trials"}
 
 func testOnly(dir string) bool {
 	return slices.ContainsFunc(testCode, func(t string) bool { return dir == t || strings.HasPrefix(dir, t+"/") })

@@ -54,7 +54,7 @@ func readOptions(steps string) (o options, err error) {
 	flag.IntVar(&o.steps, "steps", 8, "steps of each story")
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the cluster")
 	flag.IntVar(&o.clients, "clients", 4, "clients that send events")
-	flag.StringVar(&o.with, "with", "", "more `clients` in stories: go and node send events through these SDKs. By default all, or none with -only")
+	flag.StringVar(&o.with, "with", "", "more `clients` in stories: go and node send events through these SDKs, queries compares results with the oracle. By default all, or none with -only")
 	flag.StringVar(&o.source, "source", ".", "source `directory` of spoor")
 	flag.StringVar(&o.from, "from", "", "`commit` of an earlier version; every third story begins with it and upgrades")
 	flag.IntVar(&o.days, "days", 0, "live through this many days with one server, instead of stories with a cluster")
@@ -89,7 +89,7 @@ func readOptions(steps string) (o options, err error) {
 }
 
 // moreClients are those that -with chooses from.
-var moreClients = []string{"go", "node"}
+var moreClients = []string{"go", "node", "queries"}
 
 func (o *options) has(client string) bool { return slices.Contains(strings.Split(o.with, ","), client) }
 
@@ -256,6 +256,9 @@ func (t *trials) world(name string, clients int) (*world, error) {
 	for _, sdk := range slices.Sorted(maps.Keys(t.apps)) {
 		w.addApp(sdk, t.apps[sdk])
 	}
+	if t.has("queries") {
+		w.study = newStudy(w)
+	}
 	w.say = func(format string, args ...any) {
 		if t.verbose {
 			fmt.Printf("  "+format+"\n", args...)
@@ -304,6 +307,7 @@ func (t *trials) tell(ctx context.Context) error {
 		}
 		if t.old != "" && story%3 == 0 {
 			w.old = t.old
+			w.study = nil // an earlier version lacks parts of the language
 			half := len(plot) / 2
 			plot = slices.Concat(earlier(plot[:half]), []step{{"upgrade", upgrade}}, plot[half:])
 		}

@@ -30,6 +30,7 @@ type world struct {
 	ledgers []*ledger
 	flags   atomic.Bool // the experiment exists
 
+	study    *study           // nil: nobody asks the oracle
 	apps     []*app           // of some ledgers
 	balancer *httptest.Server // in front of the machines; nil without apps
 
@@ -235,7 +236,7 @@ func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int)
 	defer running.Wait()
 	clients, stop := context.WithCancel(ctx)
 	defer stop()
-	failures := make(chan error, len(w.ledgers)+3)
+	failures := make(chan error, len(w.ledgers)+4)
 	run := func(f func(context.Context, *rand.Rand) error) {
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		running.Go(func() {
@@ -255,6 +256,9 @@ func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int)
 		run(func(ctx context.Context, r *rand.Rand) error { return l.send(ctx, w, r) })
 	}
 	run(w.askQuestions)
+	if w.study != nil {
+		run(w.study.run)
+	}
 	if w.offloads {
 		run(w.objects.askAboutHistory)
 	}
@@ -312,7 +316,7 @@ func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int)
 		result.variants += len(l.variants)
 	}
 	w.say("checking %d events and %d deleted people", result.events, result.left)
-	return result, w.finish(ctx)
+	return result, w.finish(ctx, r)
 }
 
 func (w *world) silence() time.Duration {
@@ -340,7 +344,7 @@ func (w *world) experiment(ctx context.Context, r *rand.Rand) error {
 }
 
 // finish checks each machine, ends it, and reads its files.
-func (w *world) finish(ctx context.Context) error {
+func (w *world) finish(ctx context.Context, r *rand.Rand) error {
 	if err := w.settle(ctx, time.Minute); err != nil {
 		return err
 	}
@@ -348,6 +352,11 @@ func (w *world) finish(ctx context.Context) error {
 		return err
 	}
 	w.say("every node agrees with the ledgers")
+	if w.study != nil {
+		if err := w.study.check(ctx, r); err != nil {
+			return err
+		}
+	}
 	if w.offloads {
 		if err := w.objects.check(ctx); err != nil {
 			return err
