@@ -348,9 +348,12 @@ func simulate(ctx context.Context, w *world, o *options) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%d days in %s: all results as expected\n", o.days, time.Since(began).Round(time.Second))
-	if o.charts != "" {
-		return draw(o.charts, "year", func(at time.Time) string { return at.Format("Jan 2006") }, weeks)
+	if o.charts != "" { // also of a server that grows: they show since when
+		err = draw(o.charts, "year", func(at time.Time) string { return at.Format("Jan 2006") }, weeks)
 	}
+	if err := errors.Join(err, flat(weeks)); err != nil {
+		return err
+	}
+	fmt.Printf("%d days in %s: all results as expected\n", o.days, time.Since(began).Round(time.Second))
 	return nil
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -50,6 +51,31 @@ func (m *machine) measure(ctx context.Context, now *measure) error {
 		}
 		return nil // files come and go
 	})
+}
+
+// flat returns an error if a server needs more and more. It compares the last quarter of the measures with the second one, by
+// when caches are warm.
+func flat(measures []measure) (err error) {
+	const mostGrowth = 1.5
+	quarter := len(measures) / 4
+	for _, need := range []struct {
+		name  string
+		value func(measure) float64
+	}{
+		{"memory", func(m measure) float64 { return m.memory }},
+		{"open files", func(m measure) float64 { return m.files }},
+		{"goroutines", func(m measure) float64 { return m.goroutines }},
+	} {
+		var early, late float64
+		for i := range quarter {
+			early += need.value(measures[quarter+i])
+			late += need.value(measures[len(measures)-quarter+i])
+		}
+		if late > mostGrowth*early {
+			err = errors.Join(err, fmt.Errorf("%s grew by %.0f%% from the second quarter to the last", need.name, 100*(late/early-1)))
+		}
+	}
+	return err
 }
 
 // keepLargestHeap saves a heap profile whenever the server needs more memory than before, as evidence in case it is killed.

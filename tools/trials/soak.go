@@ -58,26 +58,6 @@ func soak(length time.Duration, visits int, charts string) step {
 	}}
 }
 
-// flat compares the last quarter of the measures with the second one, by when caches are warm.
-func flat(measures []measure) error {
-	quarter := len(measures) / 4
-	for name, value := range map[string]func(measure) float64{
-		"memory":     func(m measure) float64 { return m.memory },
-		"open files": func(m measure) float64 { return m.files },
-		"goroutines": func(m measure) float64 { return m.goroutines },
-	} {
-		var early, late float64
-		for i := range quarter {
-			early += value(measures[quarter+i])
-			late += value(measures[3*quarter+i])
-		}
-		if late > 1.5*early {
-			return fmt.Errorf("%s grew by %.0f%%", name, 100*(late/early-1))
-		}
-	}
-	return nil
-}
-
 // A shop is the traffic of a soak.
 type shop struct {
 	w                       *world
