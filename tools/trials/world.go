@@ -283,10 +283,12 @@ func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int)
 		text, err := s.do(ctx, w, r)
 		result.steps = append(result.steps, fmt.Sprintf("%s %s", at, text))
 		w.say("%s %s", at, text)
-		if err != nil {
-			return result, fmt.Errorf("%s: %w", text, err)
-		}
 		w.network.heal()
+		if err != nil {
+			stop()
+			running.Wait()
+			return result, errors.Join(fmt.Errorf("%s: %w", text, err), w.inquire(ctx, r, failures))
+		}
 		if err := w.settle(ctx, time.Minute); err != nil {
 			return result, fmt.Errorf("after %q: %w", text, err)
 		}
@@ -343,8 +345,8 @@ func (w *world) experiment(ctx context.Context, r *rand.Rand) error {
 	return err
 }
 
-// finish checks each machine, ends it, and reads its files.
-func (w *world) finish(ctx context.Context, r *rand.Rand) error {
+// compare checks the promises on each machine. Clients must have stopped.
+func (w *world) compare(ctx context.Context, r *rand.Rand) error {
 	if err := w.settle(ctx, time.Minute); err != nil {
 		return err
 	}
@@ -352,10 +354,33 @@ func (w *world) finish(ctx context.Context, r *rand.Rand) error {
 		return err
 	}
 	w.say("every node agrees with the ledgers")
-	if w.study != nil {
-		if err := w.study.check(ctx, r); err != nil {
-			return err
-		}
+	if w.study == nil {
+		return nil
+	}
+	return w.study.check(ctx, r)
+}
+
+// inquire says whether the promises hold after a step has failed: one slow request in a soak of hours must not hide lost events.
+// Unlike finish, it asks for no check of the replicas, whose repairs would destroy evidence.
+func (w *world) inquire(ctx context.Context, r *rand.Rand, failures <-chan error) error {
+	for _, a := range w.apps {
+		a.kill() // its SDK would go on delivering
+	}
+	var failed error
+	for len(failures) > 0 {
+		failed = errors.Join(failed, <-failures)
+	}
+	if err := errors.Join(failed, w.compare(ctx, r)); err != nil {
+		return fmt.Errorf("and then: %w", err)
+	}
+	events, _ := w.totals()
+	return fmt.Errorf("every node still agrees with the ledgers, about %d events", events)
+}
+
+// finish checks each machine, ends it, and reads its files.
+func (w *world) finish(ctx context.Context, r *rand.Rand) error {
+	if err := w.compare(ctx, r); err != nil {
+		return err
 	}
 	if w.offloads {
 		if err := w.objects.check(ctx); err != nil {
