@@ -45,16 +45,17 @@ func steps() []step {
 		{"damage", damage},
 		{"restore", restore},
 		{"certificates", certificates},
+		{"authority", changeAuthority},
 		{"encryption", encryption},
 		{"shares", changeShares},
 		{"compact", compact},
 	}
 }
 
-// earlier returns the steps that an earlier version can take. It has no experiments and no journal of deletions, and cannot
-// compare replicas while people are deleted.
+// earlier returns the steps that an earlier version can take. It has no experiments and no journal of deletions, cannot
+// compare replicas while people are deleted, and reads certificates only when it starts.
 func earlier(plot []step) []step {
-	newer := regexp.MustCompile("shares|restore|compare|damage")
+	newer := regexp.MustCompile("shares|restore|compare|damage|authority")
 	return slices.DeleteFunc(slices.Clone(plot), func(s step) bool { return newer.MatchString(s.name) })
 }
 
@@ -542,19 +543,6 @@ func restore(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 		}
 	}
 	return text, errors.Join(other.start(), other.ready(ctx), other.checkEvents(ctx, before), other.close())
-}
-
-// certificates renews the certificates of all nodes while they run.
-func certificates(ctx context.Context, w *world, r *rand.Rand) (string, error) {
-	var nodes []string
-	for _, m := range w.all() {
-		nodes = append(nodes, m.name())
-	}
-	if err := w.spoor(ctx, append([]string{"cluster", "certs", "--dir", filepath.Join(w.dir, "certs")}, nodes...)...); err != nil {
-		return "renew certificates", err
-	}
-	some(ctx, r, 2)
-	return "renewed certificates", nil
 }
 
 // encryption changes the encryption key of a machine, or encrypts what it has.

@@ -49,6 +49,7 @@ type world struct {
 
 	// Somebody who destroys data holds this, so that a majority always has everything.
 	destroying sync.Mutex
+	certifying sync.Mutex // held while certificates are renewed
 	say        func(format string, args ...any)
 }
 
@@ -66,7 +67,7 @@ func (w *world) add(ctx context.Context) (*machine, error) {
 	w.numbers++
 	number := w.numbers
 	w.mu.Unlock()
-	certs := filepath.Join(w.dir, "certs")
+	certs := w.certs()
 	if err := w.spoor(ctx, "cluster", "certs", "--dir", certs, fmt.Sprintf("n%d", number)); err != nil {
 		return nil, err
 	}
