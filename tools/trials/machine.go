@@ -114,6 +114,36 @@ func (m *machine) launch() error {
 	return nil
 }
 
+// try starts a server that is down and may refuse to run. It waits until well succeeds, or returns the error with which the
+// server gave up; without one, its log since this start.
+func (m *machine) try(ctx context.Context, well func() error) (refusal string, err error) {
+	m.mu.Lock()
+	err = m.launch() // it is not wanted yet, so nobody starts it again
+	ended := m.ended
+	m.mu.Unlock()
+	if err != nil {
+		return "", err
+	}
+	gaveUp := false
+	err = retry(ctx, 2*time.Minute, func() error {
+		select {
+		case <-ended:
+			gaveUp = true
+			return nil
+		default:
+			return well()
+		}
+	})
+	if !gaveUp {
+		return "", errors.Join(err, m.start())
+	}
+	log, err := os.ReadFile(filepath.Join(m.dir, "log"))
+	starts := strings.Split(strings.TrimSpace(string(log)), "\n--- ")
+	refusal = starts[len(starts)-1]
+	refusal = refusal[strings.LastIndex(refusal, "\nspoor: ")+1:]
+	return refusal, errors.Join(err, m.end(syscall.SIGKILL))
+}
+
 // change ends the server and starts it again with another binary.
 func (m *machine) change(binary string) error {
 	m.working.Lock()

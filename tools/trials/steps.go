@@ -3,9 +3,7 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -44,6 +42,8 @@ func steps() []step {
 		storeAway(20 * time.Second),
 		{"damage", damage},
 		{"restore", restore},
+		{"restore-cluster", restoreCluster},
+		{"restore-node", restoreNode},
 		{"certificates", certificates},
 		{"authority", changeAuthority},
 		{"encryption", encryption},
@@ -363,6 +363,11 @@ func replace(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	m := w.pick(r)
 	m.working.Lock()
 	defer m.working.Unlock()
+	return w.replace(ctx, m)
+}
+
+// replace is what an operator does with a node that is beyond repair.
+func (w *world) replace(ctx context.Context, m *machine) (string, error) {
 	if err := errors.Join(m.end(syscall.SIGKILL), w.drop(ctx, m)); err != nil {
 		return "remove " + m.name(), err
 	}
@@ -493,56 +498,6 @@ func damage(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 		return text, err
 	}
 	return text + ", replaced it by " + n.name(), w.settle(ctx, 90*time.Second)
-}
-
-// restore backs up a machine under load, lets the cluster move on, and restores that moment on another machine. It must
-// have the events from before the backup, none from after it, and nobody who was deleted until the restore.
-func restore(ctx context.Context, w *world, r *rand.Rand) (string, error) {
-	release, err := w.alone(ctx)
-	defer release()
-	if err != nil {
-		return "restore", err
-	}
-	m := w.pick(r)
-	backup := fmt.Sprintf("b%d", r.IntN(3))
-	var before []*ledger
-	if err := retry(ctx, 2*time.Minute, func() error {
-		before = w.promised()
-		return w.spoor(ctx, "backup", "--to", backup, "--server", m.url(), "--key", adminKey)
-	}); err != nil {
-		return "back up " + m.name(), err
-	}
-	after := w.promised()
-	text := fmt.Sprintf("restored %s elsewhere as it was %s before", m.name(), some(ctx, r, 5))
-	deleted := w.promised()
-	var latest struct{ Journal string }
-	b, err := w.insist(ctx, r, http.MethodGet, "/api/erasures/journal?consistency=linearizable", "")
-	if err = cmp.Or(err, json.Unmarshal(b, &latest)); err != nil {
-		return text, err
-	}
-	other, err := newMachine(&world{dir: w.dir, binary: w.binary, plainDisks: true}, here)
-	if err != nil {
-		return text, err
-	}
-	other.flags = m.encryption()
-	deletions := filepath.Join(other.dir, "deletions")
-	if err := os.WriteFile(deletions, []byte(latest.Journal), 0o600); err != nil {
-		return text, err
-	}
-	remove(other.data())
-	if err := w.spoor(ctx, append([]string{
-		"restore", "--from", filepath.Join(m.disk.files, "backups", backup), "--deletions", deletions, "--data", other.data(), "--node-id", other.name(),
-	}, m.encryption()...)...); err != nil {
-		return text, err
-	}
-	for i, now := range w.promised() {
-		before[i].sent = after[i].sent
-		for n := range before[i].leavers {
-			before[i].leavers[n].gone = deleted[i].leavers[n].gone
-			before[i].leavers[n].leaves = now.leavers[n].leaves
-		}
-	}
-	return text, errors.Join(other.start(), other.ready(ctx), other.checkEvents(ctx, before), other.close())
 }
 
 // encryption changes the encryption key of a machine, or encrypts what it has.

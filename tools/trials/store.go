@@ -155,11 +155,10 @@ func (s *objectStore) checkArchive(ctx context.Context) error {
 	if err := retry(ctx, 10*time.Minute, func() error { return s.archiveIsNewerThan(ctx, quiet) }); err != nil {
 		return err
 	}
-	other, err := newMachine(&world{dir: s.w.dir, binary: s.w.binary, plainDisks: true}, here)
+	other, err := s.w.spare()
 	if err != nil {
 		return err
 	}
-	remove(other.data())
 	err = errors.Join(other.start(), other.ready(ctx))
 	if err == nil {
 		err = s.w.spoor(ctx, "replay", s.bucket(), "--server", other.url(), "--key", adminKey)

@@ -63,6 +63,15 @@ func newWorld(dir, binary string, network *network, clients int) *world {
 
 // add starts a new machine that joins the cluster.
 func (w *world) add(ctx context.Context) (*machine, error) {
+	m, err := w.prepare(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return m, w.admit(m)
+}
+
+// prepare sets up a new machine for the cluster.
+func (w *world) prepare(ctx context.Context) (*machine, error) {
 	w.mu.Lock()
 	w.numbers++
 	number := w.numbers
@@ -84,20 +93,30 @@ func (w *world) add(ctx context.Context) (*machine, error) {
 		fmt.Println("The nodes run without a memory limit:", err)
 	}
 	if w.first != number {
-		m.flags = append(m.flags, "--join", fmt.Sprintf("http://%s:7480", address(w.first)), "--join-token", adminKey)
+		m.flags = append(m.flags, join(w.first)...)
 	}
 	if w.old == "" && number%2 == 0 {
 		if err := m.encrypt(ctx); err != nil {
 			return nil, err
 		}
 	}
+	return m, nil
+}
+
+// join returns the flags with which a node joins the cluster of a machine.
+func join(number int) []string {
+	return []string{"--join", fmt.Sprintf("http://%s:7480", address(number)), "--join-token", adminKey}
+}
+
+// admit starts a machine, and lets clients use it.
+func (w *world) admit(m *machine) error {
 	if err := m.start(); err != nil {
-		return nil, err
+		return err
 	}
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.machines = append(w.machines, m)
-	w.mu.Unlock()
-	return m, nil
+	return nil
 }
 
 // spoor runs a command of an operator.
