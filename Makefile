@@ -207,8 +207,8 @@ trials: ## Run clusters of real servers through crashes, bad disks, broken netwo
 trials-quick: build ## Run a minute of trials with bin/spoor
 	@$(GO) run ./tools/trials -binary bin/spoor -if-possible -time 25s -steps 3 -clients 2 -only crash,partition,slow-network,restart,transfer,certificates,encryption,compare,restore
 
-trials-long: build s3 ## Run attacks, 500 kills, 30 GB, and an hour each of fuzzing, a lost object store and soak; draws docs/images/soak-*.png
-	@for trial in -attack '-kills 500' '-gigabytes 30' '-fuzz 1h' '-outage 1h' '-soak 1h -charts docs/images'; do \
+trials-long: build s3 ## Run attacks, damaged files, 500 kills, 30 GB, and an hour each of fuzzing, a lost object store and soak; draws docs/images/soak-*.png
+	@for trial in -attack -damage '-kills 500' '-gigabytes 30' '-fuzz 1h' '-outage 1h' '-soak 1h -charts docs/images'; do \
 	  $(GO) run ./tools/trials -binary bin/spoor $$trial; \
 	done
 

@@ -42,7 +42,7 @@ type options struct {
 	soak, fuzz, outage          time.Duration
 	kills, gigabytes            int
 	rate, visits                int
-	attack, optional            bool
+	attack, damage, optional    bool
 	verbose                     bool
 }
 
@@ -50,7 +50,7 @@ func readOptions(steps string) (o options, err error) {
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix()), "first `story`; the next one has the next number")
 	flag.DurationVar(&o.length, "time", 10*time.Minute, "begin no more stories after this time")
 	flag.IntVar(&o.stories, "stories", 0, "end after this many stories")
-	flag.StringVar(&o.only, "only", "", "only these steps, such as disk,crash. There are: "+steps+". With -sizes, only those whose name contains this")
+	flag.StringVar(&o.only, "only", "", "only these steps, such as disk,crash. There are: "+steps+". With -sizes or -damage, only those whose name contains this")
 	flag.IntVar(&o.steps, "steps", 8, "steps of each story")
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the cluster")
 	flag.IntVar(&o.clients, "clients", 4, "clients that send events")
@@ -68,6 +68,7 @@ func readOptions(steps string) (o options, err error) {
 	flag.IntVar(&o.visits, "visits", 60, "most visits per second with -soak, of 12 events each")
 	flag.IntVar(&o.gigabytes, "gigabytes", 0, "load this much data into a server with 512 MiB of memory")
 	flag.BoolVar(&o.attack, "attack", false, "try known attacks on a server")
+	flag.BoolVar(&o.damage, "damage", false, "damage each kind of file of one cluster, its backups and its archive")
 	flag.DurationVar(&o.fuzz, "fuzz", 0, "send malformed input to every port for this time")
 	flag.IntVar(&o.rate, "rate", 200, "most inputs per second of each fuzzer")
 	flag.BoolVar(&o.optional, "if-possible", false, "succeed with a message if this machine cannot run the trials")
@@ -76,7 +77,7 @@ func readOptions(steps string) (o options, err error) {
 	if o.with == "" && o.only == "" {
 		o.with = strings.Join(moreClients, ",")
 	}
-	hasStories := o.sizes == 0 && o.gigabytes == 0 && o.days == 0 && !o.attack && o.fuzz == 0
+	hasStories := o.sizes == 0 && o.gigabytes == 0 && o.days == 0 && !o.attack && !o.damage && o.fuzz == 0
 	if o.with == "" || !hasStories {
 		o.with = "none"
 	}
@@ -228,6 +229,8 @@ func (t *trials) single(ctx context.Context) (name string, trial func(*world) er
 		return "year", func(w *world) error { return simulate(ctx, w, &t.options) }
 	case t.attack:
 		return "attack", func(w *world) error { return attack(ctx, w) }
+	case t.damage:
+		return "damage", func(w *world) error { return damageAll(ctx, w, r, t.only) }
 	case t.fuzz > 0:
 		return "fuzz", func(w *world) error { return fuzz(ctx, w, &t.options) }
 	case t.kills > 0:

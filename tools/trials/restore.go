@@ -24,10 +24,10 @@ type backup struct {
 	name          string
 	before, after []*ledger
 	deleted       []*ledger // the ledgers before the journal was read
+	journal       string    // file with the deletions to repeat; "": the one next to the backup
 }
 
-func (b *backup) dir() string     { return filepath.Join(b.of.disk.files, "backups", b.name) }
-func (b *backup) journal() string { return filepath.Join(b.of.dir, "deletions") }
+func (b *backup) dir() string { return filepath.Join(b.of.disk.files, "backups", b.name) }
 
 // take makes the backup, or brings it up to date.
 func (b *backup) take(ctx context.Context) error {
@@ -35,6 +35,7 @@ func (b *backup) take(ctx context.Context) error {
 	b.before = w.promised()
 	err := w.spoor(ctx, "backup", "--to", b.name, "--server", b.of.url(), "--key", adminKey)
 	b.after = w.promised()
+	b.deleted = b.before
 	return err
 }
 
@@ -46,7 +47,8 @@ func (b *backup) saveJournal(ctx context.Context, r *rand.Rand) error {
 	if err = cmp.Or(err, json.Unmarshal(response, &latest)); err != nil {
 		return err
 	}
-	return os.WriteFile(b.journal(), []byte(latest.Journal), 0o600)
+	b.journal = filepath.Join(b.of.dir, "deletions")
+	return os.WriteFile(b.journal, []byte(latest.Journal), 0o600)
 }
 
 // backUp backs up a random machine, and lets the cluster move on for some time.
@@ -71,7 +73,10 @@ func (b *backup) restore(ctx context.Context, to *machine) ([]*ledger, error) {
 			}
 		}
 	}
-	args := []string{"restore", "--from", b.dir(), "--deletions", b.journal(), "--data", to.data(), "--node-id", to.name()}
+	args := []string{"restore", "--from", b.dir(), "--data", to.data(), "--node-id", to.name()}
+	if b.journal != "" {
+		args = append(args, "--deletions", b.journal)
+	}
 	if err := to.w.spoor(ctx, append(args, to.encryption()...)...); err != nil {
 		return nil, err
 	}
@@ -107,15 +112,21 @@ func restore(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	if err != nil {
 		return text, err
 	}
-	other, err := w.spare()
+	refused, err := b.restoreElsewhere(ctx)
+	return text, errors.Join(refused, err)
+}
+
+// restoreElsewhere restores the backup on a spare machine, and checks what that has. refused is the error of spoor restore.
+func (b *backup) restoreElsewhere(ctx context.Context) (refused, err error) {
+	other, err := b.of.w.spare()
 	if err != nil {
-		return text, err
+		return nil, err
 	}
-	promised, err := b.restore(ctx, other)
-	if err != nil {
-		return text, err
+	promised, refused := b.restore(ctx, other)
+	if refused != nil {
+		return refused, nil
 	}
-	return text, errors.Join(other.start(), other.ready(ctx), other.checkEvents(ctx, promised), other.close())
+	return nil, errors.Join(other.start(), other.ready(ctx), other.checkEvents(ctx, promised), other.close())
 }
 
 // restoreCluster makes a new cluster of a backup, in the network of the old one.

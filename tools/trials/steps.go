@@ -6,10 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -432,46 +431,21 @@ func damage(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 	if err := m.end(syscall.SIGKILL); err != nil {
 		return "damage", err
 	}
-	var files []string
 	root := filepath.Join(m.disk.files, "data")
-	err = filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
-		if err == nil && e.Type().IsRegular() {
-			if info, err := e.Info(); err == nil && info.Size() > 0 {
-				files = append(files, path)
-			}
-		}
-		return err
-	})
-	if err != nil || len(files) == 0 {
-		return "damage", errors.Join(err, errors.New("no files"))
+	kinds := filesByKind(root)
+	if len(kinds) == 0 {
+		return "damage", errors.New("no files")
 	}
 	// Each kind of file is equally likely, however many there are.
-	kinds := map[string][]string{}
-	for _, f := range files {
-		kind := strings.TrimRight(strings.TrimSuffix(filepath.Base(f), filepath.Ext(f)), "0123456789abcdef-") + filepath.Ext(f)
-		kinds[kind] = append(kinds[kind], f)
-	}
-	var kind []string
-	for k := range kinds {
-		kind = append(kind, k)
-	}
-	slices.Sort(kind)
-	group := kinds[kind[r.IntN(len(kind))]]
-	file := group[r.IntN(len(group))]
-	b, err := os.ReadFile(file)
+	f, err := flipBit(r, root, oneOf(r, slices.Sorted(maps.Keys(kinds))...))
 	if err != nil {
 		return "damage", err
 	}
-	at := r.IntN(len(b))
-	b[at] ^= 1 << r.IntN(8)
-	if err := os.WriteFile(file, b, 0o644); err != nil {
-		return "damage", err
-	}
-	name, _ := filepath.Rel(root, file)
-	text := fmt.Sprintf("damaged byte %d of %s of %s", at, name, m.name())
+	name := f.name
+	text := fmt.Sprintf("damaged %s of %s", f, m.name())
 	if r.IntN(4) == 0 && strings.HasPrefix(name, "store/") {
 		text = fmt.Sprintf("deleted %s of %s", name, m.name())
-		remove(file)
+		remove(filepath.Join(root, name))
 	}
 	if err := m.start(); err != nil {
 		return text, err

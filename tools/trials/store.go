@@ -25,7 +25,7 @@ const (
 	historyDays = 10
 )
 
-// An objectStore is a real S3 server with the archive and the old days of a cluster.
+// An objectStore is a real S3 server, or a directory, with the archive and the old days of a cluster.
 type objectStore struct {
 	w      *world
 	server *exec.Cmd // nil while it is down
@@ -41,10 +41,14 @@ func s3Server() string {
 }
 
 func newObjectStore(w *world) (*objectStore, error) {
+	s := &objectStore{w: w}
+	if w.bucketIsDirectory {
+		w.more = append(w.more, "--archive", s.bucket(), "--archive-interval", "2s")
+		return s, os.MkdirAll(s.bucket(), 0o755)
+	}
 	if s3Server() == "" {
 		return nil, errors.New("there is no S3 server; run make s3")
 	}
-	s := &objectStore{w: w}
 	w.more = append(w.more, "--archive", "s3://events", "--archive-endpoint", "http://"+address(here)+":9000", "--archive-region", "us-east-1",
 		"--archive-interval", max(60*w.rest, 5*time.Second).String())
 	return s, errors.Join(os.MkdirAll(s.bucket(), 0o755), s.start())
@@ -102,16 +106,22 @@ func (s *objectStore) askAboutHistory(ctx context.Context, r *rand.Rand) error {
 			return err
 		}
 		if r.IntN(15) == 0 && s.left < veterans/2 {
-			s.leaving++
-			if _, err := s.w.insist(ctx, r, http.MethodDelete, fmt.Sprintf("/api/users/veteran-%d", s.left), ""); err == nil {
-				s.left++
-			} else if ctx.Err() == nil {
+			if err := s.deleteVeteran(ctx, r); err != nil && ctx.Err() == nil {
 				return err
 			}
 		}
 		some(ctx, r, 2)
 	}
 	return nil
+}
+
+func (s *objectStore) deleteVeteran(ctx context.Context, r *rand.Rand) error {
+	s.leaving++
+	_, err := s.w.insist(ctx, r, http.MethodDelete, fmt.Sprintf("/api/users/veteran-%d", s.left), "")
+	if err == nil {
+		s.left++
+	}
+	return err
 }
 
 var errHistory = errors.New("wrong sum over the old days")
@@ -151,22 +161,32 @@ func (s *objectStore) check(ctx context.Context) error {
 
 // checkArchive replays the archive into an empty server, which must then have what the clients wrote down.
 func (s *objectStore) checkArchive(ctx context.Context) error {
-	quiet := time.Now()
-	if err := retry(ctx, 10*time.Minute, func() error { return s.archiveIsNewerThan(ctx, quiet) }); err != nil {
+	if err := s.awaitArchive(ctx, 10*time.Minute); err != nil {
 		return err
 	}
+	return errors.Join(s.replay(ctx))
+}
+
+// awaitArchive waits until the archive has everything that was stored and deleted until now.
+func (s *objectStore) awaitArchive(ctx context.Context, within time.Duration) error {
+	now := time.Now()
+	return retry(ctx, within, func() error { return s.archiveIsNewerThan(ctx, now) })
+}
+
+// replay replays the archive on a spare machine, and checks what that has. refused is the error of spoor replay.
+func (s *objectStore) replay(ctx context.Context, flags ...string) (refused, err error) {
 	other, err := s.w.spare()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	err = errors.Join(other.start(), other.ready(ctx))
 	if err == nil {
-		err = s.w.spoor(ctx, "replay", s.bucket(), "--server", other.url(), "--key", adminKey)
+		refused = s.w.spoor(ctx, append([]string{"replay", s.bucket(), "--server", other.url(), "--key", adminKey}, flags...)...)
 	}
-	if err == nil {
-		err = other.checkEvents(ctx, s.w.promised())
+	if err == nil && refused == nil {
+		err = errors.Join(other.checkEvents(ctx, s.w.promised()), s.count(ctx, other))
 	}
-	return errors.Join(err, other.close())
+	return refused, errors.Join(err, other.close())
 }
 
 // archiveIsNewerThan returns an error unless the archive has everything that was stored and deleted until a time.

@@ -34,11 +34,12 @@ type world struct {
 	apps     []*app           // of some ledgers
 	balancer *httptest.Server // in front of the machines; nil without apps
 
-	plainDisks bool          // disks cannot fail, and need no processor time
-	rest       time.Duration // longest pause of a client between requests
-	offloads   bool          // old days are in an object store
-	objects    *objectStore  // nil unless it offloads
-	more       []string      // flags of every node
+	plainDisks        bool          // disks cannot fail, and need no processor time
+	rest              time.Duration // longest pause of a client between requests
+	offloads          bool          // old days are in an object store
+	bucketIsDirectory bool          // and no S3 server is in front of it
+	objects           *objectStore  // nil unless it offloads
+	more              []string      // flags of every node
 
 	counted, counting atomic.Int64 // changes of the shared counter that are confirmed, and those in doubt
 	first             int          // machine that others join through
