@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"slices"
 	"time"
@@ -118,6 +119,28 @@ type owner struct {
 // ErrVersion is wrapped if a newer version of Spoor wrote the archive.
 var ErrVersion = errors.New("the archive was written by a newer version of Spoor")
 
+// checksumMember begins the JSON files of an archive, except those of earlier versions:
+//
+//	{
+//	 "checksum": "8 hex digits: CRC-32 of the lines that follow",
+//	 "version": 1,
+const checksumMember = "{\n \"checksum\": "
+
+func checksumOf(lines []byte) []byte { return fmt.Appendf(nil, `"%08x",`, crc32.ChecksumIEEE(lines)) }
+
+// addChecksum adds the member to an indented JSON object.
+func addChecksum(object []byte) []byte {
+	_, lines, _ := bytes.Cut(object, []byte("\n"))
+	return fmt.Appendf(nil, "%s%s\n%s", checksumMember, checksumOf(lines), lines)
+}
+
+// isIntact reports whether a JSON file fits its checksum, or has none.
+func isIntact(file []byte) bool {
+	rest, hasChecksum := bytes.CutPrefix(file, []byte(checksumMember))
+	sum, lines, _ := bytes.Cut(rest, []byte("\n"))
+	return !hasChecksum || bytes.Equal(sum, checksumOf(lines))
+}
+
 // readJSON reads a JSON file of the archive. found is false if it does not exist.
 func readJSON(ctx context.Context, store objstore.Store, key string, into any) (version string, found bool, err error) {
 	b, version, err := store.Read(ctx, key)
@@ -126,6 +149,9 @@ func readJSON(ctx context.Context, store objstore.Store, key string, into any) (
 	}
 	if err != nil {
 		return "", false, err
+	}
+	if !isIntact(b) {
+		return "", false, fmt.Errorf("read %s: %w: its checksum is wrong; put a good copy in its place, or correct it and remove the line with the checksum", key, ErrDamaged)
 	}
 	var v struct {
 		Version int `json:"version"`
@@ -151,10 +177,11 @@ func replaceJSON(ctx context.Context, store objstore.Store, key string, value an
 	if err != nil {
 		return "", fmt.Errorf("write %s: %w", key, err)
 	}
+	b = addChecksum(append(b, '\n'))
 	if len(b) > objstore.MaxSmallBytes {
 		return "", fmt.Errorf("write %s: it has %d bytes, the limit is %d", key, len(b), objstore.MaxSmallBytes)
 	}
-	return store.Replace(ctx, key, append(b, '\n'), version)
+	return store.Replace(ctx, key, b, version)
 }
 
 // Days returns the manifests of all days of an archive in order.
@@ -243,5 +270,5 @@ func Fetch(ctx context.Context, store objstore.Store, key string, size int64, su
 	return nil
 }
 
-// ErrDamaged is wrapped if a file does not match its manifest.
+// ErrDamaged is wrapped if a file does not match its manifest, or a manifest its checksum.
 var ErrDamaged = errors.New("the file is corrupt")

@@ -127,6 +127,7 @@ func TestFilesOfEarlierVersionsAreWrittenAgain(t *testing.T) {
 	manifest := filepath.Join(p.Files.String(), "manifest", "date=2026-05-01.json")
 	text, err := os.ReadFile(manifest)
 	require.NoError(t, err)
+	text = bytes.Replace(text, []byte("checksum"), []byte("ignored"), 1) // they had none
 	require.NoError(t, os.WriteFile(manifest, bytes.ReplaceAll(text, []byte("hasBelongsTo"), []byte("unknown")), 0o600))
 	p.restart(1)
 	p.archive()
