@@ -51,8 +51,14 @@ func (f *logReader) GetLog(index uint64, l *raft.Log) error {
 		f.waiting.Add(-1)
 	}
 	err := f.Store.GetLog(index, l)
-	if errors.Is(err, raft.ErrLogNotFound) && f.ghosts.get(index, l) {
-		return nil
+	switch {
+	case errors.Is(err, raft.ErrLogNotFound):
+		if f.ghosts.get(index, l) {
+			return nil
+		}
+	case err != nil && !errors.Is(err, logstore.ErrDamaged):
+		// A leader would go on sending heartbeats, so nobody would replace it, and it could commit nothing.
+		return f.Fail(err)
 	}
 	return err
 }

@@ -97,6 +97,9 @@ func (s *Store) Cluster() ClusterID { return s.cluster }
 // Failed returns the error that stopped the store, or nil.
 func (s *Store) Failed() error { return s.failed() }
 
+// Fail stops the store as a failed write does, for a caller that cannot go on after a failed read. It returns the first error.
+func (s *Store) Fail(err error) error { return s.fail(err) }
+
 // IsMonotonic tells the Raft library that indexes have no gaps, so that it deletes the old log when
 // it installs a snapshot.
 func (s *Store) IsMonotonic() bool { return true }
