@@ -303,6 +303,9 @@ func (b *Backups) ForgetRemoved(entries []*journal.Entry) error {
 			continue
 		}
 		keys, err := encrypted.OpenFileKeys(b.FS, b.keysFile(name))
+		if errors.Is(err, encrypted.ErrNoKey) { // of another node
+			continue
+		}
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package encrypted
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -99,22 +100,45 @@ func OpenKeys(ctx context.Context, fsys vfs.FS, dir string, master Master) (*Key
 
 // MergeKeys adds the data keys of one directory to those of another, which is created if necessary. Keys that only to has are kept: files of
 // another data directory need them.
-func MergeKeys(fsys vfs.FS, from, to string) error {
+func MergeKeys(fsys vfs.FS, from, to string) (err error) {
 	added, err := readKeyFile(fsys, from)
 	if err != nil {
 		return err
 	}
-	before, err := readKeyFile(fsys, to)
-	if err != nil {
+	if merged, err := withKeys(fsys, to, added); err != nil || merged == nil {
 		return err
 	}
-	others := slices.DeleteFunc(slices.Clone(before.Keys), func(w wrappedKey) bool {
-		return slices.ContainsFunc(added.Keys, func(a wrappedKey) bool { return a.ID == w.ID })
-	})
 	if err := fsys.MkdirAll(to); err != nil {
 		return err
 	}
-	return writeKeyFile(fsys, to, &keyFile{Version: added.Version, Merged: len(others) > 0, Keys: append(others, added.Keys...)})
+	lock, err := fsys.Lock(filepath.Join(to, KeyFile+".lock"))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	merged, err := withKeys(fsys, to, added) // another node may have added its keys meanwhile
+	if err != nil || merged == nil {
+		return err
+	}
+	return writeKeyFile(fsys, to, merged)
+}
+
+// withKeys returns the key file of a directory with more keys, or nil if it has them.
+func withKeys(fsys vfs.FS, dir string, added *keyFile) (*keyFile, error) {
+	stored, err := readKeyFile(fsys, dir)
+	if err != nil {
+		return nil, err
+	}
+	isNew := func(a wrappedKey) bool {
+		return !slices.ContainsFunc(stored.Keys, func(w wrappedKey) bool { return w.ID == a.ID && bytes.Equal(w.Wrapped, a.Wrapped) })
+	}
+	if !slices.ContainsFunc(added.Keys, isNew) {
+		return nil, nil
+	}
+	others := slices.DeleteFunc(stored.Keys, func(w wrappedKey) bool {
+		return slices.ContainsFunc(added.Keys, func(a wrappedKey) bool { return a.ID == w.ID })
+	})
+	return &keyFile{Version: added.Version, Merged: len(others) > 0, Keys: append(others, added.Keys...)}, nil
 }
 
 // RotateKeys adds a data key for new files, and wraps all keys with another master key. It does nothing if they have that one
