@@ -228,7 +228,7 @@ func (r *repair) run(ctx context.Context, dir string, salvage *Salvage, want Has
 	return r.buildFilters(r.db)
 }
 
-// keep makes a salvaged segment a file of the new state. It returns nil if nothing of it remains.
+// keep makes a salvaged segment a file of the new state. It returns nil if no row remains.
 func (r *repair) keep(ctx context.Context, f salvaged) (*file, error) {
 	if err := r.checkPersons(f.file); err != nil {
 		return nil, err
