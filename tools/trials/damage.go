@@ -71,8 +71,16 @@ func flipBit(r *rand.Rand, root, kind string) (*flip, error) {
 		if err != nil {
 			return nil, err
 		}
-		used := max(1, len(bytes.TrimRight(b, "\x00"))) // a log ends with room for more
-		f := &flip{root: root, name: name, at: r.IntN(used), bit: 1 << r.IntN(8), damaged: b}
+		var used []int // most zeros are padding, or room for more
+		for at := range b {
+			if b[at] != 0 || at == 0 {
+				used = append(used, at)
+			}
+		}
+		if len(used) == 0 {
+			continue
+		}
+		f := &flip{root: root, name: name, at: oneOf(r, used...), bit: 1 << r.IntN(8), damaged: b}
 		b[f.at] ^= f.bit
 		return f, f.write(b)
 	}
