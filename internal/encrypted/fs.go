@@ -119,7 +119,7 @@ func (e *FS) open(name string, open func(string) (vfs.File, error)) (vfs.File, e
 	if v := binary.LittleEndian.Uint32(h[8:]); v != version {
 		err = fmt.Errorf("it is encrypted in version %d; this program reads version %d", v, version)
 	} else if key == nil && e.SharedKeys() != nil {
-		err = fmt.Errorf("%w %x with which it is encrypted", ErrNoKey, h[12:12+idBytes])
+		err = fmt.Errorf("%w %x with which it is encrypted; it is not in %s", ErrNoKey, h[12:12+idBytes], KeyFile)
 	} else if key == nil {
 		err = ErrForgotten
 	}

@@ -169,7 +169,7 @@ func unwrapAll(ctx context.Context, master Master, stored *keyFile) (*Keys, erro
 	keys := &Keys{}
 	for _, w := range stored.Keys {
 		if w.Master != master.Name() {
-			return nil, fmt.Errorf("the data is encrypted with the key %s; the given key is %s", w.Master, master.Name())
+			return nil, fmt.Errorf("%s says that the data is encrypted with the key %s; the given key is %s", KeyFile, w.Master, master.Name())
 		}
 		secret, err := master.Unwrap(ctx, w.Wrapped)
 		key := &dataKey{}
@@ -183,7 +183,7 @@ func unwrapAll(ctx context.Context, master Master, stored *keyFile) (*Keys, erro
 			}
 		}
 		if err != nil {
-			return nil, fmt.Errorf("unwrap the data key %.32s: %w", w.ID, err)
+			return nil, fmt.Errorf("unwrap the data key %.32s in %s: %w", w.ID, KeyFile, err)
 		}
 		copy(key.secret[:], secret)
 		keys.all = append(keys.all, key)
@@ -232,6 +232,9 @@ func readKeyFile(fsys vfs.FS, dir string) (*keyFile, error) {
 	}
 	if err == nil && stored.Version != 1 {
 		err = fmt.Errorf("it has version %d; this program reads version 1", stored.Version)
+	}
+	if err == nil && len(stored.Keys) == 0 { // a new key would take the place of the only copy of the old ones
+		err = errors.New("it lists no keys, so it is damaged; put a good copy in its place, such as that of a backup")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
