@@ -80,7 +80,12 @@ func fuzz(ctx context.Context, w *world, o *options) (err error) {
 
 func (f *fuzzer) run(ctx context.Context, o *options) error {
 	more, stop := context.WithTimeout(ctx, o.fuzz) // the last inputs go on, because they may hang
+	var watching sync.WaitGroup
+	defer watching.Wait()
 	defer stop()
+	for _, m := range f.w.all() {
+		watching.Go(func() { m.keepLargestHeap(more) })
+	}
 	ports := []struct {
 		name string
 		try  func(context.Context, *rand.Rand) error
