@@ -507,7 +507,9 @@ func TestABatchOfTheLibraryIsAnsweredOneForOne(t *testing.T) {
 
 // The library says it by a text alone, which an upgrade may change.
 func TestACheckpointThatWaitsForAChangeOfTheMembersIsToldApart(t *testing.T) {
-	require.True(t, isMembersPending(fmt.Errorf("checkpoint: %w", errors.New("cannot take snapshot now, wait until the configuration entry at 12 has been applied (have applied 10)"))))
+	pending := checkpointFailure(errors.New("cannot take snapshot now, wait until the configuration entry at 12 has been applied (have applied 10)"))
+	require.True(t, isMembersPending(pending))
+	require.ErrorIs(t, pending, ErrOverloaded)
 	require.False(t, isMembersPending(nil))
 	require.False(t, isMembersPending(errors.New("checkpoint: no space")))
 }

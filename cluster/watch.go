@@ -305,13 +305,21 @@ func (n *Node) Checkpoint(ctx context.Context) error {
 	select {
 	case err := <-done:
 		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			return fmt.Errorf("checkpoint: %w", err)
+			return checkpointFailure(err)
 		}
 		n.cuts.done(cut)
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("checkpoint: %w", ctx.Err())
 	}
+}
+
+// checkpointFailure wraps ErrOverloaded if the checkpoint can be taken a moment later.
+func checkpointFailure(err error) error {
+	if isMembersPending(err) {
+		return fmt.Errorf("checkpoint: %w: %w", ErrOverloaded, err)
+	}
+	return fmt.Errorf("checkpoint: %w", err)
 }
 
 // isMembersPending reports whether a checkpoint was refused because a membership change is in the

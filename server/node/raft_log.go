@@ -94,7 +94,9 @@ func proposeFailure(err error) error {
 }
 
 // Checkpoint implements Log.
-func (l *RaftLog) Checkpoint(ctx context.Context) error { return l.node.Checkpoint(ctx) }
+func (l *RaftLog) Checkpoint(ctx context.Context) error {
+	return proposeFailure(l.node.Checkpoint(ctx))
+}
 
 // CutLog implements Log.
 func (l *RaftLog) CutLog(ctx context.Context) error {
