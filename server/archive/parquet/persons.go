@@ -24,6 +24,7 @@ type Person struct {
 type PersonWriter struct {
 	w    *parquet.GenericWriter[Person]
 	rows int
+	held groupSize
 }
 
 // NewPersonWriter starts a file.
@@ -60,7 +61,7 @@ func (w *PersonWriter) Add(userID []byte, anonymousIDs [][]byte, traits []byte) 
 	if err != nil {
 		return fmt.Errorf("write person as Parquet: %w", err)
 	}
-	return nil
+	return w.held.add(len(traits), tableGroupBytes, w.w) // ids are short
 }
 
 // Close writes the footer.

@@ -25,6 +25,7 @@ type Table struct {
 	columns []Column
 	w       *parquet.GenericWriter[any]
 	row     parquet.Row
+	held    groupSize
 }
 
 // NewTable starts a file. The columns keep their order.
@@ -121,7 +122,13 @@ func (t *Table) writeRow() error {
 	if _, err := t.w.WriteRows([]parquet.Row{t.row}); err != nil {
 		return fmt.Errorf("write table as Parquet: %w", err)
 	}
-	return nil
+	texts := 0
+	for _, v := range t.row {
+		if v.Kind() == parquet.ByteArray {
+			texts += len(v.ByteArray())
+		}
+	}
+	return t.held.add(texts, tableGroupBytes, t.w)
 }
 
 // Close writes the rest of the file. It does not close the underlying writer.

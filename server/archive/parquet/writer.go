@@ -15,7 +15,24 @@ const (
 	groupRows  = 128 << 10
 	groupBytes = 32 << 20
 	pageBytes  = 1 << 20
+	// tableGroupBytes is groupBytes for other tables than events. The dictionaries of their texts take five times as much.
+	tableGroupBytes = 8 << 20
 )
+
+// groupSize counts the bytes in a row group.
+type groupSize int
+
+// add counts a row, and ends the row group if it has reached a limit.
+func (s *groupSize) add(bytes, limit int, w interface{ Flush() error }) error {
+	if *s += groupSize(bytes); int(*s) < limit {
+		return nil
+	}
+	*s = 0
+	if err := w.Flush(); err != nil {
+		return fmt.Errorf("write Parquet row group: %w", err)
+	}
+	return nil
+}
 
 // createdBy is the program name in the footer. It has no version, so that equal events give equal
 // files.
@@ -28,7 +45,7 @@ type Writer struct {
 	row  parquet.Row
 	buf  []byte
 	rows int
-	held int // bytes of JSON in the current row group
+	held groupSize // bytes of JSON in the current row group
 }
 
 // NewWriter starts a file.
@@ -102,13 +119,7 @@ func (w *Writer) Add(row *event.Row) error {
 		return fmt.Errorf("write event as Parquet: %w", err)
 	}
 	w.rows++
-	if w.held += len(w.buf); w.held >= groupBytes {
-		w.held = 0
-		if err := w.w.Flush(); err != nil {
-			return fmt.Errorf("write Parquet row group: %w", err)
-		}
-	}
-	return nil
+	return w.held.add(len(w.buf), groupBytes, w.w)
 }
 
 // Close writes the footer.
