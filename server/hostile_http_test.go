@@ -211,8 +211,10 @@ func TestHostile5GoodClientsAreUnharmedByAThousandBadOnes(t *testing.T) {
 	}
 	strict := os.Getenv("SPOOR_HOSTILE") == "strict"
 	rounds, timeout := 1, time.Second
+	tries := 3 // other work on the machine can only add to the latency
 	if strict {
 		rounds, timeout = 5, 10*time.Second // the attack goes on while it is measured
+		tries = 1
 	}
 	// No request has a key, so they all share a queue: a good request waits for the bombs before it.
 	n := start(t, server.Options{HeaderTimeout: timeout, BodyTimeout: timeout, WriteTimeout: timeout, WaitTimeout: maxBecoming})
@@ -230,22 +232,29 @@ func TestHostile5GoodClientsAreUnharmedByAThousandBadOnes(t *testing.T) {
 		stop := a.begin(t, readOnly(t), count)
 		beside := n.percentiles(t, 400, rounds)
 		stop()
-		stop = a.begin(t, n.addr, count)
-		if strict && a.work {
-			n.settles(t)
-		}
-		during := n.percentiles(t, 400, rounds)
-		grown := int64(memory()) - int64(before)
-		stop()
-		t.Logf("%s: p50 %v, p99 %v; beside who only reads %v, %v; alone %v, %v; %d MiB more with the attackers' own memory",
-			a.line, during[0], during[1], beside[0], beside[1], quiet[0], quiet[1], grown>>20)
-		require.Less(t, grown, int64(64<<20), a.line)
 		limit := 2 * max(quiet[1], beside[1])
 		if !strict {
 			limit = max(limit, 250*time.Millisecond, 2*work)
 		}
+		var p99 time.Duration
+		for range tries {
+			stop = a.begin(t, n.addr, count)
+			if strict && a.work {
+				n.settles(t)
+			}
+			during := n.percentiles(t, 400, rounds)
+			grown := int64(memory()) - int64(before)
+			stop()
+			t.Logf("%s: p50 %v, p99 %v; beside who only reads %v, %v; alone %v, %v; %d MiB more with the attackers' own memory",
+				a.line, during[0], during[1], beside[0], beside[1], quiet[0], quiet[1], grown>>20)
+			require.Less(t, grown, int64(64<<20), a.line)
+			if p99 = during[1]; p99 < limit {
+				break
+			}
+			n.becomes("spoor_http_connections", 1)
+		}
 		if a.line != "bombs" || !strict { // they are work that has to be done
-			require.Less(t, during[1], limit, a.line)
+			require.Less(t, p99, limit, a.line)
 		}
 	}
 	n.becomes("spoor_http_connections", 1) // they are all closed
