@@ -1,8 +1,6 @@
 package query
 
 import (
-	"slices"
-
 	"spoor/engine/query/scan"
 	"spoor/segment"
 )
@@ -33,7 +31,7 @@ func (x *exec) sweepThenWalk(w *scan.Worker, pl *funnelPlan, p *funnelPart) erro
 	if err := x.sweepFunnel(w, pl, swept, p); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(walked, func(bits uint64) bool { return bits != 0 }) {
+	if walked.Count() == 0 {
 		return nil
 	}
 	return pl.walk.run(w, pl.days, pl.all, walked, p)
