@@ -129,6 +129,7 @@ func TestAnIdleLogStoresOneEventAndABusyLogStoresMany(t *testing.T) {
 	close(m.gate)
 	wg.Wait()
 	require.LessOrEqual(t, m.begun.Load(), int64(1+16), "a hundred events in an entry for each builder")
+	c.Close() // an entry is counted after its requests are answered
 	require.EqualValues(t, 101, c.Stats().Rows)
 }
 
