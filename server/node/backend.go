@@ -14,6 +14,7 @@ import (
 	"spoor/cluster/datadir"
 	"spoor/engine"
 	enginelog "spoor/engine/audit"
+	"spoor/engine/erasure/journal"
 	"spoor/engine/query"
 	"spoor/engine/query/feature"
 	"spoor/engine/query/parser"
@@ -58,8 +59,9 @@ type Backend struct {
 	profiles *feature.Profiles
 	now      func() time.Time
 
-	deleting sync.Mutex      // held while the journal of deletions is read or written
-	backups  *backupErasures // nil without BackupDir
+	deleting   sync.Mutex      // held while the journal of deletions is read or written
+	journaling sync.Mutex      // held while it is copied to the backups; before deleting
+	backups    *backupErasures // nil without BackupDir
 
 	lastReceived int64 // of the last proposed events; used only by stamp
 
@@ -305,7 +307,13 @@ func (b *Backend) Backup(ctx context.Context, name string, progress engine.Progr
 	if b.backups == nil {
 		return nil, server.ErrNoBackupDir
 	}
-	return b.backups.write(ctx, name, progress)
+	report, err := b.backups.write(ctx, name, progress)
+	if _, hasJournal := b.db.Document(journal.SecretKind, journal.SecretName); err == nil && hasJournal {
+		if err := b.writeJournal(ctx); err != nil { // it may be damaged or gone, and no deletion may come to replace it
+			b.backups.log.Warn(journalWarning, "error", err)
+		}
+	}
+	return report, err
 }
 
 // Verify implements server.Checks.

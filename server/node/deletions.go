@@ -114,6 +114,8 @@ func (b *Backend) deletions() ([]*journal.Entry, error) {
 // journalEvery is how long a deletion may be missing in the journal next to the backups.
 const journalEvery = 10 * time.Second
 
+const journalWarning = "cannot write the journal of deletions next to the backups; a restore would bring deleted users back"
+
 // keepJournal writes the journal of deletions next to the backups whenever it has changed, and when the server stops.
 func (n *Node) keepJournal(ctx context.Context) {
 	written := uint64(math.MaxUint64) // log index of the last deletion in the journal; none yet
@@ -141,7 +143,7 @@ func (n *Node) keepJournal(ctx context.Context) {
 			hasWarned = false
 		case errors.Is(err, server.ErrNotLeader): // the leader creates the secret
 		case !hasWarned:
-			n.log.Warn("cannot write the journal of deletions next to the backups; a restore would bring deleted users back", "error", err)
+			n.log.Warn(journalWarning, "error", err)
 			hasWarned = true
 		}
 	}
@@ -158,6 +160,8 @@ func (n *Node) lastDeletion() (index uint64, err error) {
 }
 
 func (b *Backend) writeJournal(ctx context.Context) error {
+	b.journaling.Lock()
+	defer b.journaling.Unlock()
 	text, err := b.DeletionJournal(ctx)
 	if err != nil {
 		return err

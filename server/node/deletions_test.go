@@ -19,6 +19,25 @@ func eraseUser(t *testing.T, url, kind, user string) {
 	require.Contains(t, post(t, url+"/api/erasures", `{"kind":"`+kind+`","user":"`+user+`"}`), `"state"`)
 }
 
+func TestABackupReplacesADamagedJournal(t *testing.T) {
+	dir := t.TempDir()
+	cfg := config(t, filepath.Join(dir, "data"))
+	cfg.BackupDir = filepath.Join(dir, "backups")
+	file := filepath.Join(cfg.BackupDir, datadir.JournalDir, datadir.JournalFile)
+	run(t, cfg, func(url string) {
+		eraseUser(t, url, "person", "ada")
+		for range 2 {
+			require.Contains(t, post(t, url+"/api/admin/backup", `{"name":"b"}`), `"files"`)
+			text, err := os.ReadFile(file)
+			require.NoError(t, err)
+			j, _, err := journal.Read(text)
+			require.NoError(t, err)
+			require.Len(t, j.Entries, 1)
+			require.NoError(t, os.Truncate(file, 10))
+		}
+	})
+}
+
 func TestNobodyComesBackWithABackup(t *testing.T) {
 	dir := t.TempDir()
 	cfg := config(t, filepath.Join(dir, "data"))

@@ -382,7 +382,7 @@ func (v *vandal) strikeBackup(ctx context.Context, kind string) (string, error) 
 	switch {
 	case refused == nil:
 		return text + "; the next backup is good", nil
-	case !strings.HasPrefix(kind, "deletions/"): // the journal is written after deletions, not with backups
+	case kind != "deletions/encryption.json": // keys are never overwritten, because they may be those of another node
 		return text, fmt.Errorf("the next backup has not replaced it: %w", refused)
 	}
 	return text + "; it stays damaged", f.namedIn(refused.Error())
