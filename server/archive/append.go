@@ -115,11 +115,11 @@ func (t *Archive) writeLate(ctx context.Context, view *engine.View, day int32, a
 			return nil
 		}
 		if file == nil {
-			schema, err := schemaOf(view, day)
+			paths, err := pathsOf(view, day)
 			if err != nil {
 				return err
 			}
-			if file, err = t.shop.output(restPlace, d.lateKind(), schema); err != nil {
+			if file, err = t.shop.output(restPlace, d.lateKind(), parquet.NewArchiveSchema(paths)); err != nil {
 				return err
 			}
 		}

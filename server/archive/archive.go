@@ -328,7 +328,11 @@ func (t *Archive) load(ctx context.Context) error {
 		d := &daily{}
 		var found bool
 		var err error
-		if d.version, found, err = readJSON(ctx, t.store, o.Key, &d.Day); err != nil || !found {
+		d.version, found, err = readJSON(ctx, t.store, o.Key, &d.Day)
+		if errors.Is(err, ErrDamaged) {
+			return fmt.Errorf("%w. Or delete it, and the day is written again from the events of this server", err)
+		}
+		if err != nil || !found {
 			return err
 		}
 		for i := range d.Files {
@@ -506,6 +510,11 @@ func (t *Archive) replaceErased(ctx context.Context, index uint64) error {
 
 // eachOf downloads, verifies and reads a file.
 func (t *Archive) eachOf(ctx context.Context, f *File, each func(*parquet.Event) error) error {
+	return t.download(ctx, f, func(content io.ReaderAt) error { return t.opts.Keys.Parquet().Each(content, f.Bytes, each) })
+}
+
+// download calls read with a verified copy of a file.
+func (t *Archive) download(ctx context.Context, f *File, read func(content io.ReaderAt) error) error {
 	file, name, err := t.shop.create()
 	if err != nil {
 		return err
@@ -517,5 +526,5 @@ func (t *Archive) eachOf(ctx context.Context, f *File, each func(*parquet.Event)
 	if err := Fetch(ctx, t.store, f.Key, f.Bytes, f.SHA256, io.Writer(file)); err != nil {
 		return err
 	}
-	return t.opts.Keys.Parquet().Each(file, f.Bytes, each)
+	return read(file)
 }

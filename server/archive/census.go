@@ -6,13 +6,16 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"time"
 
 	"spoor/engine"
 	"spoor/engine/event"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/scan"
 	"spoor/segment"
+	"spoor/segment/batch"
 	"spoor/server/archive/parquet"
 )
 
@@ -169,29 +172,79 @@ func takeCensus(view *engine.View, day int32) (*census, error) {
 		if c.paths[s.Event()] == nil {
 			c.paths[s.Event()] = parquet.Paths{}
 		}
-		return countPaths(s, c.paths[s.Event()])
+		return countPaths(s, left, c.paths[s.Event()])
 	})
 	return c, err
 }
 
-func countPaths(s *segment.Section, paths parquet.Paths) error {
+// countPaths adds the values in a section to paths. left are its rows that are not deleted, or nil for all. Paths that only deleted
+// rows have are left out: a name can be personal data, too.
+func countPaths(s *segment.Section, left scan.Bits, paths parquet.Paths) error {
 	columns, err := s.AllColumns()
-	for _, col := range columns {
-		paths[parquet.Path{Path: col.Path(), Kind: col.Kind()}] += col.Present()
+	if err != nil {
+		return err
 	}
-	return err
+	deleted := 0
+	if left != nil {
+		deleted = s.Rows() - left.Count()
+	}
+	for _, col := range columns {
+		path := parquet.Path{Path: col.Path(), Kind: col.Kind()}
+		if !path.HasColumn() {
+			continue
+		}
+		isLeft := col.Present() > deleted
+		if !isLeft && left != nil {
+			if isLeft, err = hasValueIn(col, left); err != nil {
+				return err
+			}
+		}
+		if isLeft {
+			paths[path] += col.Present()
+		}
+	}
+	return nil
 }
 
-// schemaOf returns the columns for all events of a day. Unlike a census, it reads no rows.
-func schemaOf(view *engine.View, day int32) (*parquet.Schema, error) {
+// hasValueIn reports whether one of some rows has a value in a column of texts, numbers or booleans.
+func hasValueIn(col segment.Column, rows scan.Bits) (bool, error) {
+	var x segment.Scratch
+	all := col.Section().Rows()
+	numbers := make([]float64, min(all, whoRows))
+	codes := make([]uint32, len(numbers))
+	isNumber := col.Kind() == batch.KindNumber
+	for from := 0; from < all; from += whoRows {
+		to := min(from+whoRows, all)
+		var err error
+		if isNumber {
+			err = col.Numbers(numbers[:to-from], from, to, &x)
+		} else {
+			_, err = col.Codes(codes[:to-from], from, to, &x)
+		}
+		if err != nil {
+			return false, err
+		}
+		for i := range to - from {
+			hasValue := codes[i] != 0 || isNumber && !math.IsNaN(numbers[i])
+			if hasValue && rows.Has(from+i) {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
+
+// pathsOf returns the paths of all events of a day. Unlike a census, it rarely reads rows.
+func pathsOf(view *engine.View, day int32) (parquet.Paths, error) {
 	paths := parquet.Paths{}
 	err := eachSection(view, day, func(s *segment.Section) error {
-		if _, n, err := view.Left(s); err != nil || n == 0 {
+		left, n, err := view.Left(s)
+		if err != nil || n == 0 {
 			return err
 		}
-		return countPaths(s, paths)
+		return countPaths(s, left, paths)
 	})
-	return parquet.NewArchiveSchema(paths), err
+	return paths, err
 }
 
 // schema returns the columns for some events, or for all if events is nil.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"spoor/engine"
@@ -70,6 +71,7 @@ type comparison struct {
 	day     int32
 	have    *Day
 	events  *eventsByID
+	columns map[string]bool // that the events of the view can have
 	// mayErase: the view has deletions that the files do not have.
 	mayErase bool
 }
@@ -91,6 +93,9 @@ func (t *Archive) compare(ctx context.Context, view *engine.View, day int32) (*c
 		mayErase: view.Erasures() > max(have.Erasures, t.erased.Erasures) && view.AppliedIndex >= have.Through,
 	}
 	defer c.events.drop()
+	if c.columns, err = columnsOf(view, day); err != nil {
+		return nil, err
+	}
 	for i := range have.Files {
 		if err := c.addFile(ctx, i); err != nil {
 			return nil, err
@@ -100,6 +105,19 @@ func (t *Archive) compare(ctx context.Context, view *engine.View, day int32) (*c
 		return nil, err
 	}
 	return c.compared, c.events.each(ctx, c.match)
+}
+
+// columnsOf returns the names of the columns that files of a day can have.
+func columnsOf(view *engine.View, day int32) (map[string]bool, error) {
+	paths, err := pathsOf(view, day)
+	columns := map[string]bool{parquet.BelongsToColumn: true}
+	for _, c := range parquet.FixedColumns() {
+		columns[c.Name] = true
+	}
+	for p := range paths {
+		columns[p.Column()] = true
+	}
+	return columns, err
 }
 
 func (c *comparison) numberOf(name []byte) uint32 {
@@ -113,11 +131,20 @@ func (c *comparison) numberOf(name []byte) uint32 {
 }
 
 func (c *comparison) addFile(ctx context.Context, i int) error {
-	var buf []byte
-	err := c.archive.eachOf(ctx, &c.have.Files[i], func(e *parquet.Event) error {
-		k := known{id: idOf(e.ID), file: int32(i), name: c.numberOf(e.Name)}
-		k.sum, buf = sumOf(e.JSON, e.Source, e.BelongsTo, e.ReceivedAt, buf)
-		return c.events.add(k)
+	size, keys := c.have.Files[i].Bytes, c.archive.opts.Keys.Parquet()
+	err := c.archive.download(ctx, &c.have.Files[i], func(content io.ReaderAt) error {
+		columns, err := keys.Columns(content, size)
+		if err != nil {
+			return err
+		}
+		// Files share their columns, so the name of a deleted property is also in those that never had a value for it.
+		c.files[i].dirty = slices.ContainsFunc(columns, func(column parquet.Column) bool { return !c.columns[column.Name] })
+		var buf []byte
+		return keys.Each(content, size, func(e *parquet.Event) error {
+			k := known{id: idOf(e.ID), file: int32(i), name: c.numberOf(e.Name)}
+			k.sum, buf = sumOf(e.JSON, e.Source, e.BelongsTo, e.ReceivedAt, buf)
+			return c.events.add(k)
+		})
 	})
 	if isUnreadable(err) && c.view.AppliedIndex >= c.have.Through { // the store has all that the file had
 		c.archive.opts.Logger.Warn("a file of the archive is damaged or missing; writing its events again", "error", err)

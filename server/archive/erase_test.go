@@ -119,6 +119,48 @@ func TestADamagedOrMissingFileDoesNotKeepDeletionsFromItsDay(t *testing.T) {
 	}
 }
 
+func TestADayIsWrittenAgainIfItsDamagedManifestIsDeleted(t *testing.T) {
+	for name, days := range map[string]int{"open": 0, "sealed": 2} {
+		t.Run(name, func(t *testing.T) {
+			const key = "manifest/date=2026-05-01.json"
+			w := newWorld(t, directory(t))
+			w.fill(1, 300, 4)
+			w.at(days, 23.9)
+			w.round()
+			damaged := bytes.Replace(w.read(key), []byte("300"), []byte("301"), 1)
+			require.NoError(t, w.store.Put(t.Context(), key, bytes.NewReader(damaged), int64(len(damaged))))
+			w.restart()
+			require.ErrorContains(t, w.tier.Round(t.Context()), "delete it, and the day is written again")
+
+			require.NoError(t, w.store.Remove(t.Context(), key))
+			w.round()
+			w.checkTable()
+			require.EqualValues(t, 300, w.allDays()[0].Rows)
+		})
+	}
+}
+
+// Names can be personal data, too: {"invited":{"ada@example.com":true}}.
+func TestNamesOfPropertiesThatOnlyDeletedEventsHadLeaveAllFiles(t *testing.T) {
+	for _, value := range []string{`"text"`, "1.5", "true"} {
+		t.Run(value, func(t *testing.T) {
+			w := newWorld(t, directory(t))
+			w.fill(1, 1000, 4)
+			w.send("", `{"eventId":"c1","eventName":"view","userId":"gone","timestamp":"2026-05-01T10:00:00Z","properties":{"zebra":%s,"rare":%[1]s}}`, value)
+			w.send("", `{"eventId":"c2","eventName":"view","userId":"stays","timestamp":"2026-05-01T11:00:00Z","properties":{"rare":%s}}`, value)
+			w.at(2, 2)
+			w.round()
+			w.erase(&erasure.Request{Kind: erasure.Person, User: "gone"}, func(_, sent string) bool { return strings.Contains(sent, `"gone"`) })
+			w.round()
+			w.now = w.now.Add(3 * time.Hour)
+			w.round()
+			w.check(day0.AddDate(0, 0, 1))
+			require.False(t, strings.Contains(w.everything(), "zebra"), "the name is still in a file")
+			require.Contains(t, strings.Join(w.table().columns(), " "), "properties/rare:")
+		})
+	}
+}
+
 func TestADayThatDoesNotFitIntoMemoryIsComparedOnDisk(t *testing.T) {
 	w := newWorld(t, directory(t))
 	w.tier.CompareAtOnce(50)

@@ -41,6 +41,15 @@ func (t *Archive) syncTable(ctx context.Context) (err error) {
 	return nil
 }
 
+// checkTable replaces the Iceberg table if its metadata is damaged. Only readers would notice that in a day that no longer changes.
+func (t *Archive) checkTable(ctx context.Context) error {
+	if err := t.table.Check(ctx); err != nil {
+		return err
+	}
+	t.isUnsynced = true
+	return t.syncTable(ctx)
+}
+
 func tableFile(f *File) (lakehouse.File, error) {
 	oldest, err := time.Parse(time.RFC3339, f.MinTime)
 	if err != nil {

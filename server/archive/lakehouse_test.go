@@ -164,6 +164,8 @@ func TestATableThatCannotBeReadIsWrittenAgain(t *testing.T) {
 			require.NotContains(w.t, moved, location)
 			require.NoError(w.t, w.store.Put(t.Context(), key, strings.NewReader(moved), int64(len(moved))))
 		},
+		"a damaged manifest list": func(w *world, _ string) { w.spoilMetadata("snap_") },
+		"a damaged manifest":      func(w *world, _ string) { w.spoilMetadata("2026-05-02") },
 		"an old hint": func(w *world, _ string) {
 			require.NoError(w.t, w.store.Put(t.Context(), lakehouse.Events.Dir()+"version-hint.text", strings.NewReader("1"), 1))
 		},
@@ -180,4 +182,47 @@ func TestATableThatCannotBeReadIsWrittenAgain(t *testing.T) {
 			require.Equal(t, "file://"+filepath.ToSlash(w.store.String())+"/events", w.table().Location)
 		})
 	}
+}
+
+// spoilMetadata overwrites the Avro files of the table whose names have a prefix.
+func (w *world) spoilMetadata(prefix string) {
+	var keys []string
+	require.NoError(w.t, w.store.List(w.t.Context(), lakehouse.Events.Dir()+prefix, func(o objstore.Object) error {
+		keys = append(keys, o.Key)
+		return nil
+	}))
+	require.NotEmpty(w.t, keys)
+	for _, key := range keys {
+		require.NoError(w.t, w.store.Put(w.t.Context(), key, strings.NewReader("Obj"), 3))
+	}
+}
+
+func TestDamagedMetadataDoesNotKeepDeletionsFromTheArchive(t *testing.T) {
+	for _, prefix := range []string{"snap_", "2026-05-02"} {
+		t.Run(prefix, func(t *testing.T) {
+			w := newWorld(t, directory(t))
+			w.fill(3, 50, 1)
+			w.send("", `{"eventId":"c1","eventName":"view","userId":"gone","timestamp":"2026-05-02T10:00:00Z","properties":{"coupon":"X"}}`)
+			w.at(4, 2)
+			w.round()
+			w.spoilMetadata(prefix)
+			w.erase(&erasure.Request{Kind: erasure.Person, User: "gone"}, func(_, sent string) bool { return strings.Contains(sent, `"gone"`) })
+			w.round()
+			w.now = w.now.Add(3 * time.Hour)
+			w.round()
+			w.check(day0.AddDate(0, 0, 3))
+			require.False(t, strings.Contains(w.everything(), "coupon"), "a file still has the column")
+		})
+	}
+}
+
+func TestDamagedMetadataOfAnOldDayIsReplacedWithinADay(t *testing.T) {
+	w := newWorld(t, directory(t))
+	w.fill(3, 50, 1)
+	w.at(4, 2)
+	w.round()
+	w.spoilMetadata("2026-05-01")
+	w.at(5, 2)
+	w.round()
+	w.checkTable()
 }

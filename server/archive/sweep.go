@@ -22,6 +22,9 @@ func (t *Archive) there(ctx context.Context, day int32) (map[string]int64, error
 // sweep deletes files that no manifest names: those that an earlier leader replaced immediately, others
 // when they are so old that nobody can be about to use them.
 func (t *Archive) sweep(ctx context.Context) error {
+	if err := t.checkTable(ctx); err != nil {
+		return err
+	}
 	extra, err := t.table.Unused(ctx)
 	if err != nil {
 		return err

@@ -419,7 +419,8 @@ func (v *vandal) strikeArchive(ctx context.Context, kind string) (string, error)
 	worked, outcome := time.Now(), "; the archive goes on"
 	err = retry(ctx, time.Minute, func() error {
 		err := v.objects.archiveIsNewerThan(ctx, worked)
-		if err != nil && f.namedIn(err.Error()) == nil && kind != "events/*.parquet" { // nodes have those events
+		isDerived := kind == "events/*.parquet" || strings.HasPrefix(kind, "*/metadata/") // nodes can write those again
+		if err != nil && f.namedIn(err.Error()) == nil && !isDerived {
 			outcome = "; the archive stops and names it"
 			return nil
 		}

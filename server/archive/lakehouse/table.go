@@ -67,6 +67,9 @@ const (
 	unusedAge = 6 * time.Hour
 )
 
+// errUnreadable is wrapped if a manifest or a manifest list is damaged or missing.
+var errUnreadable = errors.New("the file cannot be read")
+
 // File is a file of one day, or of a table without partitions.
 type File struct {
 	Key          string
@@ -144,7 +147,7 @@ func (t *Table) load(ctx context.Context) error {
 		return nil
 	}
 	manifests, err := t.manifests(ctx, t.key(head.ManifestList))
-	if errors.Is(err, objstore.ErrMissing) {
+	if errors.Is(err, errUnreadable) {
 		return nil
 	}
 	if err != nil {
@@ -203,9 +206,44 @@ func idOf(location string) string {
 
 // Sync makes the table contain exactly these files, by date (2026-05-01). If it changes anything,
 // that is one snapshot. If files were removed, earlier snapshots are dropped, and
-// so are columns that no file has any more. The error is objstore.ErrChanged if another writer was
-// faster; then open the table again.
+// so are columns that no file has any more. If it meets damaged metadata, it creates a new table. The
+// error is objstore.ErrChanged if another writer was faster; then open the table again.
 func (t *Table) Sync(ctx context.Context, files map[string][]File) error {
+	err := t.sync(ctx, files)
+	if errors.Is(err, errUnreadable) {
+		t.abandon()
+		return t.sync(ctx, files)
+	}
+	return err
+}
+
+// Check reads the metadata of the current snapshot. If some is damaged, the next Sync creates a new table.
+func (t *Table) Check(ctx context.Context) error {
+	if t.meta == nil {
+		return nil
+	}
+	head, err := t.meta.head()
+	if err != nil {
+		return err
+	}
+	manifests, err := t.manifests(ctx, t.key(head.ManifestList))
+	for i := 0; i < len(manifests) && err == nil; i++ {
+		err = t.entries(ctx, manifests[i], map[string]iceberg.ManifestEntry{})
+	}
+	if errors.Is(err, errUnreadable) {
+		t.abandon()
+		return nil
+	}
+	return err
+}
+
+// abandon forgets all but the version of the table.
+func (t *Table) abandon() {
+	t.meta, t.days, t.columns = nil, nil, nil
+	t.unsure = false
+}
+
+func (t *Table) sync(ctx context.Context, files map[string][]File) error {
 	expired := false
 	wanted := map[string]string{} // date by id of the manifest
 	for date, of := range files {
@@ -381,7 +419,8 @@ func (t *Table) commit(ctx context.Context, c *change) error {
 			return err
 		}
 	}
-	expires := len(gone) > 0 || c.drop != nil // earlier snapshots refer to files that are about to be deleted
+	replacesTable := t.meta == nil && t.version > 0
+	expires := len(gone) > 0 || c.drop != nil || replacesTable // earlier snapshots may refer to files that are about to be deleted
 	if err := w.finish(ctx, days, len(fresh), len(gone), expires); err != nil {
 		return err
 	}
@@ -404,16 +443,13 @@ func (t *Table) commit(ctx context.Context, c *change) error {
 // entries adds the files of a manifest to known.
 func (t *Table) entries(ctx context.Context, manifest iceberg.ManifestFile, known map[string]iceberg.ManifestEntry) error {
 	key := t.key(manifest.FilePath())
-	b, _, err := t.store.Read(ctx, key)
-	if errors.Is(err, objstore.ErrMissing) {
-		return nil // its files count as new
-	}
+	b, err := t.read(ctx, key)
 	if err != nil {
 		return err
 	}
 	entries, err := iceberg.ReadManifest(manifest, bytes.NewReader(b), true)
 	if err != nil {
-		return fmt.Errorf("read %s: %w", key, err)
+		return fmt.Errorf("read %s: %w: %w", key, errUnreadable, err)
 	}
 	for _, e := range entries {
 		known[e.DataFile().FilePath()] = e
@@ -427,10 +463,13 @@ func (t *Table) Unused(ctx context.Context) (unused []string, err error) {
 	keys := map[string]bool{t.spec.hintKey(): true}
 	if t.meta != nil {
 		keys[t.spec.metadataKey(t.version)] = true
+		for _, m := range t.days {
+			keys[t.key(m.FilePath())] = true
+		}
 		for i := range t.meta.Snapshots {
 			list := t.key(t.meta.Snapshots[i].ManifestList)
 			manifests, err := t.manifests(ctx, list)
-			if err != nil {
+			if err != nil && !errors.Is(err, errUnreadable) { // then no reader finds its manifests, either
 				return nil, fmt.Errorf("read snapshots of the Iceberg table: %w", err)
 			}
 			keys[list] = true
@@ -451,15 +490,24 @@ func (t *Table) Unused(ctx context.Context) (unused []string, err error) {
 }
 
 func (t *Table) manifests(ctx context.Context, list string) ([]iceberg.ManifestFile, error) {
-	b, _, err := t.store.Read(ctx, list)
+	b, err := t.read(ctx, list)
 	if err != nil {
 		return nil, err
 	}
 	manifests, err := iceberg.ReadManifestList(bytes.NewReader(b))
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", list, err)
+		return nil, fmt.Errorf("read %s: %w: %w", list, errUnreadable, err)
 	}
 	return manifests, nil
+}
+
+// read returns a file that the metadata names.
+func (t *Table) read(ctx context.Context, key string) ([]byte, error) {
+	b, _, err := t.store.Read(ctx, key)
+	if errors.Is(err, objstore.ErrMissing) {
+		return nil, fmt.Errorf("%w: %w", errUnreadable, err)
+	}
+	return b, err
 }
 
 // Current returns the location and the content of the newest metadata, for a catalog. The error is

@@ -92,6 +92,9 @@ type Path struct {
 	Kind batch.Kind
 }
 
+// HasColumn reports whether such values can get a column.
+func (p Path) HasColumn() bool { return typeOf(p.Kind) != "" }
+
 // Column returns the name of the column for such values.
 func (p Path) Column() string { return ColumnName(p.Path, typeOf(p.Kind)) }
 
@@ -112,7 +115,7 @@ func NewArchiveSchema(paths Paths) *Schema { return newSchema(paths, BelongsToCo
 func newSchema(paths Paths, optionalTexts ...string) *Schema {
 	var chosen []Path
 	for p := range paths {
-		if typeOf(p.Kind) != "" {
+		if p.HasColumn() {
 			chosen = append(chosen, p)
 		}
 	}
