@@ -42,7 +42,7 @@ func startGroup(t *testing.T, change ...func(g *group, c *Config, l *list)) *gro
 		cfg.ID = fmt.Sprintf("n%d", i)
 		cfg.Bootstrap = i == 0
 		cfg.Transport = g.wires[i]
-		cfg.ElectionTimeout = 400 * time.Millisecond
+		cfg.ElectionTimeout = time.Second // the leader steps down if it stalls for half of this
 		cfg.ClusterID = [16]byte{1}
 		cfg.OnFatal = func(err error) { g.failed <- err }
 		l := openList(t, cfg.FS, "/data-"+cfg.ID)

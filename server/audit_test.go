@@ -79,6 +79,7 @@ func TestAChangeIsInTheSameLogEntryAsItsRecord(t *testing.T) {
 	n := start(t, auditing())
 	index := n.do("PUT", "/api/boards/sales", []byte(`{"title":"Sales","tiles":[]}`)).header.Get("X-Spoor-Index")
 	n.do("PUT", "/api/boards/sales", []byte(`{"title":"Sales","tiles":[],"description":"secret text"}`))
+	n.auditLog("") // writes the record of the start, which has an entry of its own
 	entries := n.log.entries.Load()
 	require.Equal(t, 200, n.do("DELETE", "/api/boards/sales", nil).status)
 	require.Equal(t, entries+1, n.log.entries.Load())
@@ -213,9 +214,11 @@ func TestChangesWorkDuringAnUpgrade(t *testing.T) {
 	require.Equal(t, 200, n.do("PUT", "/api/boards/sales", []byte(`{"title":"Sales","tiles":[]}`)).status)
 	n.log.mu.Lock()
 	old = false
-	minutes.Store(1)
 	n.log.mu.Unlock()
-	require.Eventually(t, func() bool { return len(n.auditLog("action=dashboard.save").Records) == 1 }, maxBecoming, 5*time.Millisecond)
+	require.Eventually(t, func() bool {
+		minutes.Add(1) // the server pauses after each refusal
+		return len(n.auditLog("action=dashboard.save").Records) == 1
+	}, maxBecoming, 5*time.Millisecond)
 }
 
 func TestTheLongestNamesFitInARecord(t *testing.T) {

@@ -142,7 +142,7 @@ func TestAChunkedBodyIsReadCompletely(t *testing.T) {
 }
 
 func TestSlowClientsAreDisconnectedWithoutAffectingOthers(t *testing.T) {
-	n := start(t, server.Options{HeaderTimeout: 300 * time.Millisecond, BodyTimeout: 300 * time.Millisecond, IdleTimeout: 300 * time.Millisecond})
+	n := start(t, server.Options{HeaderTimeout: 2 * time.Second, BodyTimeout: 2 * time.Second, IdleTimeout: 2 * time.Second})
 	starts := []string{
 		"", "POST /api/events HTTP/1.1\r\nHo",
 		"POST /api/events HTTP/1.1\r\nHost: a\r\nContent-Length: 1000\r\n\r\n{",

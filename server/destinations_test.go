@@ -112,7 +112,7 @@ func TestEventsAreForwarded(t *testing.T) {
 	var status map[string]any
 	require.Eventually(t, func() bool {
 		status = n.do("GET", "/api/destinations/crm", nil).json(t)
-		return strings.Contains(fmt.Sprint(status["error"]), "503")
+		return strings.Contains(fmt.Sprint(status["error"]), "503") && status["failures"] != nil
 	}, maxBecoming, 5*time.Millisecond)
 	require.NotContains(t, fmt.Sprint(status), crm.URL)
 	failures := status["failures"].([]any)

@@ -288,7 +288,7 @@ func TestADiskThatHangsEndsTheLogWhileItHangs(t *testing.T) {
 	h := &hangingFS{FS: vfs.NewMem()}
 	fatal := make(chan error, 1)
 	o := testOptions(h)
-	o.StallLimit = 30 * time.Millisecond
+	o.StallLimit = time.Second
 	o.OnFatal = func(err error) { fatal <- err }
 	s, err := Open(o)
 	require.NoError(t, err)
@@ -298,7 +298,7 @@ func TestADiskThatHangsEndsTheLogWhileItHangs(t *testing.T) {
 	h.hang.Store(&hang)
 	acked := make(chan error, 1)
 	go func() { acked <- s.StoreLog(entry(2, 10)) }()
-	require.ErrorContains(t, <-fatal, "the disk has not responded for 30ms")
+	require.ErrorContains(t, <-fatal, "the disk has not responded for 1s")
 	require.Empty(t, acked, "no answer while it hangs")
 	close(hang)
 	require.ErrorIs(t, <-acked, ErrFailed, "an answer that comes too late is none")

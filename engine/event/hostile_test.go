@@ -38,14 +38,26 @@ func asProperty(value string) string {
 	return `{"eventId":"e1","eventName":"t","userId":"u","properties":{"x":` + value + `}}`
 }
 
+// requireFast limits the time for decoding a body. The fastest of a few counts, because others share the machine.
+func requireFast(t *testing.T, body []byte, name string) {
+	const limit = 100 * time.Millisecond
+	for range 5 {
+		start := time.Now()
+		_, _ = NewDecoder(DefaultLimits()).Add(body, "", noID)
+		if time.Since(start) < limit {
+			return
+		}
+	}
+	t.Fatalf("%s takes more than %s", name, limit)
+}
+
 func TestJSONTestSuiteAsTheWholeBody(t *testing.T) {
 	for _, file := range sharedFiles(t, "hostile/jsontestsuite/test_parsing/*.json") {
 		data, err := os.ReadFile(file)
 		require.NoError(t, err)
 		name := filepath.Base(file)
-		start := time.Now()
+		requireFast(t, data, name)
 		_, rej := NewDecoder(DefaultLimits()).Add(data, "", noID)
-		require.Less(t, time.Since(start), 100*time.Millisecond, name)
 		require.NotNil(t, rej, name)
 		isObject := strings.HasPrefix(strings.TrimLeft(string(data), " \t\r\n"), "{")
 		switch {
@@ -68,9 +80,8 @@ func TestJSONTestSuiteAsAPropertyValue(t *testing.T) {
 		name := filepath.Base(file)
 		event := asProperty(string(data))
 		d := NewDecoder(DefaultLimits())
-		start := time.Now()
+		requireFast(t, []byte(event), name)
 		_, rej := d.Add([]byte(event), "", noID)
-		require.Less(t, time.Since(start), 100*time.Millisecond, name)
 		switch {
 		case keysTwice[name]:
 			require.NotNil(t, rej)

@@ -305,8 +305,8 @@ func TestAServerThatIsDownKilledAndStartedAgainHasEveryEventOnce(t *testing.T) {
 				s.await()
 				from := 500 + round*800
 				enqueue(t, c, ids[from:from+800]...)
-				require.NoError(t, c.Identify(background, Person{"u", fmt.Sprint("device", round)}, map[string]any{"round": round}))
 				before := c.Stats().Accepted
+				require.NoError(t, c.Identify(background, Person{"u", fmt.Sprint("device", round)}, map[string]any{"round": round}))
 				require.Eventually(t, func() bool { return c.Stats().Accepted > before }, 10*time.Second, time.Millisecond)
 				s.kill()
 			}
