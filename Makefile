@@ -41,6 +41,10 @@ LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
 .PHONY: help build install run demo cluster scale-demo test sdk sdk-go sdk-js clients web test-web test-firefox screenshots s3 kafka duckdb engines trino lint docs fuzz bench profile bench-peers plots golden reliability trials trials-quick trials-long year sizes soak release test-release module fmt clean FORCE
 
+# These compile with the flags of bin/spoor, so that they find its packages in Go's cache.
+test sdk-go clients lint docs trials trials-quick trials-long sizes year: export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
+test sdk-go clients lint docs trials trials-quick trials-long sizes year: export CGO_ENABLED = 0
+
 help: ## Show this list
 	@echo "Usage: make TARGET. Targets:"
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | while IFS=$$'\t' read -r name text; do printf '  %-12s %s\n' "$$name" "$$text"; done
@@ -90,14 +94,15 @@ scale-demo: build kafka s3 ## Run collectors, Kafka, a server, object storage, D
 	$(INSTALLENGINES) || { echo 'pip could not install DuckDB and ClickHouse; the lines above say why.' >&2; exit 1; }; \
 	KAFKADIR='$(KAFKADIR)' S3DIR='$(S3DIR)' ENGINES='$(ENGINES)' EVENTS=$(EVENTS) deploy/scale-demo.sh
 
+# With -count=1 where tests build the server themselves: Go's cache of results does not know that they depend on its code.
 test: ## Run all tests, with the race detector if there is a C compiler
 	@$(if $(RACE),,echo 'No C compiler found: testing without the race detector.';) \
 	$(TEST) $$($(GO) list ./... | grep -vE '$(NORACE)'); \
-	$(PLAINTEST) $(if $(RACE),./engine/query) $$($(GO) list ./... | grep -E '$(NORACE)')
+	$(PLAINTEST) -count=1 ./tools/spoor/reliability $(if $(RACE),./engine/query) $$($(GO) list ./... | grep -E '$(NORACE)')
 	@$(MAKE) --no-print-directory sdk-go
 
 sdk-go: ## Test the Go SDK against the server
-	@cd sdk/go; $(GO) vet ./...; $(TEST) ./...; cd ../../examples/go; $(GO) vet ./...; $(TEST) ./...
+	@cd sdk/go; $(GO) vet ./...; $(TEST) -count=1 ./...; cd ../../examples/go; $(GO) vet ./...; $(TEST) ./...
 
 sdk: sdk-go sdk-js ## Build and test all SDKs
 
