@@ -102,6 +102,7 @@ func TestRelease(t *testing.T) {
 		require.Subset(t, names, installed)
 	})
 	t.Run("image", func(t *testing.T) { testImageStarts(t, filepath.Join(dist, "build", "image")) })
+	t.Run("podman", func(t *testing.T) { testContainerKeepsEvents(t, open(t, dist, "*_image.tar")) })
 }
 
 // testImageStarts runs the command of the image as its user, with its files as the root directory.
@@ -158,6 +159,59 @@ func testImageStarts(t *testing.T, directory string) {
 	stored, err := os.ReadDir(filepath.Join(root, "data"))
 	require.NoError(t, err)
 	require.NotEmpty(t, stored)
+}
+
+// testContainerKeepsEvents runs the image as the guide says, kills it, and starts another container with the same volume.
+func testContainerKeepsEvents(t *testing.T, image io.Reader) {
+	if _, err := exec.LookPath("podman"); err != nil || os.Geteuid() != 0 {
+		t.Skip("needs Podman and root")
+	}
+	storage, err := os.MkdirTemp("", "podman") // Podman refuses long paths
+	require.NoError(t, err)
+	defer os.RemoveAll(storage)
+	command := func(args ...string) *exec.Cmd {
+		own := []string{"--root", storage + "/root", "--runroot", storage + "/run", "--storage-driver", "vfs"}
+		return exec.Command("podman", append(own, args...)...)
+	}
+	podman := func(input io.Reader, args ...string) string {
+		var problems bytes.Buffer
+		cmd := command(args...)
+		cmd.Stdin, cmd.Stderr = input, &problems
+		output, err := cmd.Output()
+		require.NoError(t, err, "podman %s: %s", args, &problems)
+		return strings.TrimSpace(string(output))
+	}
+	defer func() { _ = command("rm", "--all", "--force").Run() }()
+	podman(image, "load")
+	name := podman(nil, "images", "--format", "{{.Repository}}:{{.Tag}}")
+
+	// The network of the host and low limits work on machines that are containers themselves, too.
+	address := freeAddress(t)
+	start := func() (container string) {
+		container = podman(nil, "run", "--detach", "--read-only", "--cap-drop", "all", "--volume", "spoor:/data",
+			"--network", "host", "--ulimit", "nofile=4096", "--ulimit", "nproc=4096",
+			name, "serve", "--data", "/data", "--listen", address)
+		require.NoError(t, waitFor200("http://"+address+"/readyz", nil), podman(nil, "logs", container))
+		return container
+	}
+	send := func() string {
+		response, err := http.Post("http://"+address+"/api/events", "application/json",
+			strings.NewReader(`{"eventId":"e1","eventName":"view","userId":"ada"}`))
+		require.NoError(t, err)
+		defer response.Body.Close()
+		body, err := io.ReadAll(response.Body)
+		require.NoError(t, err)
+		return string(body)
+	}
+	first := start()
+	require.Contains(t, send(), `"accepted":1`)
+	podman(nil, "kill", first)
+	podman(nil, "wait", first)
+
+	second := start()
+	require.Contains(t, send(), `"duplicates":1`)
+	podman(nil, "stop", "--time", "30", second)
+	require.Equal(t, "0", podman(nil, "wait", second), "the exit code")
 }
 
 func imageOfThisMachine(t *testing.T, directory string) v1.Image {
