@@ -5,9 +5,21 @@ import (
 	"spoor/segment"
 )
 
-// sweepThenWalk computes a funnel that is a plain one for most people. It finds the others, who have an excluded event or two events
-// at the same time, and goes through them person by person.
+// sweepThenWalk computes a funnel that is a plain one for most people, and goes through the others person by person.
 func (x *exec) sweepThenWalk(w *scan.Worker, pl *funnelPlan, p *funnelPart) error {
+	swept, walked, err := x.splitPeople(w, pl)
+	if err != nil {
+		return err
+	}
+	if err := x.sweepFunnel(w, pl, swept, p); err != nil || walked.Count() == 0 {
+		return err
+	}
+	return pl.walk.run(w, pl.days, pl.all, walked, p)
+}
+
+// splitPeople returns the people for whom a funnel is a plain one, and those who have an excluded event or two events at the same
+// time. Those whom `never` leaves out are in neither set.
+func (x *exec) splitPeople(w *scan.Worker, pl *funnelPlan) (swept, walked scan.Bits, err error) {
 	walked, leftOut := noPeople(w), noPeople(w)
 	for i, sel := range pl.walk.voids {
 		people, times := walked, pl.all
@@ -15,26 +27,20 @@ func (x *exec) sweepThenWalk(w *scan.Worker, pl *funnelPlan, p *funnelPart) erro
 			people, times.To = leftOut, min(times.To, x.to)
 		}
 		if err := x.markPeople(w, pl.days, sel, times, people); err != nil {
-			return err
+			return nil, nil, err
 		}
 	}
 	if x.tiesMatter() {
 		if err := x.markTies(w, pl, walked); err != nil {
-			return err
+			return nil, nil, err
 		}
 	}
-	swept := noPeople(w)
+	swept = noPeople(w)
 	for i := range swept {
 		walked[i] &^= leftOut[i]
 		swept[i] = ^(walked[i] | leftOut[i])
 	}
-	if err := x.sweepFunnel(w, pl, swept, p); err != nil {
-		return err
-	}
-	if walked.Count() == 0 {
-		return nil
-	}
-	return pl.walk.run(w, pl.days, pl.all, walked, p)
+	return swept, walked, nil
 }
 
 // tiesMatter reports whether a sweep cannot count people who have two events of the funnel at the same time.

@@ -3,7 +3,6 @@ package query_test
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -59,13 +58,13 @@ func TestPersonsMatchEveryNumber(t *testing.T) {
 					}
 				}
 				if q.Funnel.Order == parser.OrderOrdered {
-					// Persons of the plain form come out of a sweep; what cannot be swept says the same.
+					// A limit between steps that changes nothing makes the engine go person by person.
 					walked := *q
-					never, err := parser.Parse("funnel a never nothing")
-					require.NoError(t, err)
-					plain := len(q.Funnel.Never) == 0
 					f := *q.Funnel
-					f.Never = append(slices.Clone(f.Never), never.Funnel.Never...)
+					plain := f.Gaps == nil
+					if plain {
+						f.Gaps = []int64{f.Within}
+					}
 					walked.Funnel = &f
 					for _, g := range a.Groups {
 						if g.Other {

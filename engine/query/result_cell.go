@@ -105,10 +105,6 @@ func (x *exec) funnelPersons(at ResultCell) (*cellPersons, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := func(key []any) (bool, error) {
-		text, err := json.Marshal(key)
-		return bytes.Equal(text, group), err
-	}
 	pl, err := x.planFunnel()
 	if err != nil {
 		return nil, err
@@ -116,40 +112,8 @@ func (x *exec) funnelPersons(at ResultCell) (*cellPersons, error) {
 	found := make([]*cellPersons, len(pl.ranges))
 	err = x.parallel(pl.ranges, func(i int, w *scan.Worker) error {
 		found[i] = x.cellPersons(at)
-		groups := scan.NewTuples(len(x.q.By))
-		if pl.strategy.kind == sweepSteps {
-			return x.sweep(w, pl, nil, groups, func(k *kernel.Funnel) error {
-				wanted := make([]bool, groups.Len())
-				for g := range wanted {
-					var err error
-					if wanted[g], err = in(groups.Values(uint32(g))); err != nil {
-						return err
-					}
-				}
-				k.Reached(at.Step-1, at.Lost, func(person, tag uint32) {
-					if at.Group == nil || wanted[tag] {
-						found[i].add(person)
-					}
-				})
-				return nil
-			})
-		}
-		var failed error
-		p := &funnelPart{groups: groups}
-		p.who = func(person uint32, o *outcome) {
-			if o.reached>>(at.Step-1)&1 == 0 || at.Lost && x.wentOn(o, at.Step) {
-				return
-			}
-			if at.Group != nil {
-				ok, err := in(groups.Values(o.group))
-				failed = cmp.Or(failed, err)
-				if !ok {
-					return
-				}
-			}
-			found[i].add(person)
-		}
-		return cmp.Or(pl.walk.run(w, pl.days, pl.all, nil, p), failed)
+		cell := &funnelCell{cellPersons: found[i], at: at, group: group, plan: pl, groups: scan.NewTuples(len(x.q.By))}
+		return cell.find(w)
 	})
 	sum := x.cellPersons(at)
 	for _, p := range found {
@@ -159,6 +123,65 @@ func (x *exec) funnelPersons(at ResultCell) (*cellPersons, error) {
 		}
 	}
 	return sum, err
+}
+
+// funnelCell finds the people of a step in one range of persons.
+type funnelCell struct {
+	*cellPersons
+	at     ResultCell
+	group  []byte // at.Group as JSON
+	plan   *funnelPlan
+	groups *scan.Tuples
+	wanted []bool // by number in groups
+}
+
+// find reads the events in the same way as the funnel does.
+func (c *funnelCell) find(w *scan.Worker) error {
+	if c.plan.strategy.kind == sweepSteps {
+		return c.sweep(w, nil)
+	}
+	if !c.plan.strategy.sweepsOthers {
+		return c.walk(w, nil)
+	}
+	swept, walked, err := c.x.splitPeople(w, c.plan)
+	if err != nil {
+		return err
+	}
+	if err := c.sweep(w, swept); err != nil || walked.Count() == 0 {
+		return err
+	}
+	return c.walk(w, walked)
+}
+
+func (c *funnelCell) sweep(w *scan.Worker, only scan.Bits) error {
+	return c.x.sweep(w, c.plan, only, c.groups, func(k *kernel.Funnel) error {
+		k.Reached(c.at.Step-1, c.at.Lost, c.addIfInGroup)
+		return nil
+	})
+}
+
+func (c *funnelCell) walk(w *scan.Worker, only scan.Bits) error {
+	p := &funnelPart{groups: c.groups, who: func(person uint32, o *outcome) {
+		hasReached := o.reached>>(c.at.Step-1)&1 != 0
+		if hasReached && !(c.at.Lost && c.x.wentOn(o, c.at.Step)) {
+			c.addIfInGroup(person, o.group)
+		}
+	}}
+	return c.plan.walk.run(w, c.plan.days, c.plan.all, only, p)
+}
+
+func (c *funnelCell) addIfInGroup(person, group uint32) {
+	if c.at.Group == nil {
+		c.add(person)
+		return
+	}
+	for next := len(c.wanted); next <= int(group); next++ {
+		key, err := json.Marshal(c.groups.Values(uint32(next)))
+		c.wanted = append(c.wanted, err == nil && bytes.Equal(key, c.group)) // what has no JSON cannot be asked for
+	}
+	if c.wanted[group] {
+		c.add(person)
+	}
 }
 
 // wentOn reports whether a unit reached the next required step after step, which counts from 1.
