@@ -122,8 +122,7 @@ type Archive struct {
 	personsAt    time.Time     // when they were last written,
 	personsPause time.Duration // and how long to wait after that
 	governed     governed
-	erasedSeen   uint64    // latest known deletion,
-	erasedAt     time.Time // and when it was first seen
+	erasedAt     time.Time // when a pending deletion was first seen
 	swept        time.Time
 	sweepPause   time.Duration
 	tablesAt     time.Time // when the derived tables were up to date
@@ -408,7 +407,6 @@ func (t *Archive) erasingNow(index uint64) bool {
 	if t.erasedAt.IsZero() {
 		t.erasedAt = now
 	}
-	t.erasedSeen = index
 	return now.Sub(t.erasedAt) >= t.opts.EraseWithin/2
 }
 

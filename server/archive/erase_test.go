@@ -161,6 +161,21 @@ func TestNamesOfPropertiesThatOnlyDeletedEventsHadLeaveAllFiles(t *testing.T) {
 	}
 }
 
+func TestADeletionIsPendingFromTheMomentItIsStored(t *testing.T) {
+	w := newWorld(t, directory(t))
+	w.fill(1, 50, 4)
+	w.at(2, 2)
+	w.round()
+	require.False(t, w.tier.Status().Pending)
+	w.erase(&erasure.Request{Kind: erasure.Person, User: "u1"}, func(_, sent string) bool { return strings.Contains(sent, `"u1"`) })
+	require.True(t, w.tier.Status().Pending, "the next round can be hours away, if one is running")
+	w.round()
+	require.True(t, w.tier.Status().Pending)
+	w.now = w.now.Add(3 * time.Hour)
+	w.round()
+	require.False(t, w.tier.Status().Pending)
+}
+
 func TestADayThatDoesNotFitIntoMemoryIsComparedOnDisk(t *testing.T) {
 	w := newWorld(t, directory(t))
 	w.tier.CompareAtOnce(50)

@@ -87,7 +87,7 @@ func (s *status) ended(t *Archive, now time.Time, err error) {
 		return
 	}
 	s.Failures = 0
-	s.Erasures, s.Pending = t.erased.Erasures, !t.erasedAt.IsZero() && t.erasedSeen != t.erased.Erasures
+	s.Erasures = t.erased.Erasures
 }
 
 // update counts what the archive has.
@@ -116,14 +116,26 @@ func (s *status) update(t *Archive) {
 
 // Status returns the current status.
 func (t *Archive) Status() Status {
+	lastDeletion, err := t.lastDeletion()
 	t.status.mu.Lock()
 	defer t.status.mu.Unlock()
 	s := t.status.Status
 	s.Place = t.store.String()
+	s.Pending = s.Leads && (err != nil || lastDeletion != s.Erasures)
 	if !t.status.completeAt.IsZero() {
 		s.Lag = max(0, t.opts.Now().Sub(t.status.completeAt).Round(time.Second).Seconds())
 	}
 	return s
+}
+
+// lastDeletion returns the log index of the last deletion in the store. A round knows only those from before it began.
+func (t *Archive) lastDeletion() (index uint64, err error) {
+	view, err := t.events.View()
+	if err != nil {
+		return 0, err
+	}
+	defer view.Release()
+	return view.Erasures(), nil
 }
 
 // Check is for spoor doctor.
