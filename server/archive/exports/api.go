@@ -194,7 +194,11 @@ func (x *Exports) status(name string) (s Status, err error) {
 	s.Events = known.events
 	s.Bytes = known.bytes
 	s.Last = known.last
-	s.Erasing = known.erasing
+	erasures, err := x.erasures()
+	if err != nil {
+		return s, err
+	}
+	s.Erasing = known.erasing || known.done > 0 && erasures != known.erasures
 	s.Error = known.failed
 	switch {
 	case s.State == stateRemoved:

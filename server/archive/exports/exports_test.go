@@ -256,6 +256,7 @@ func TestErasuresReachTheFilesOfExportsWithinTheirTime(t *testing.T) {
 	w.at(5, 0)
 	w.round()
 	require.NoError(t, erase(w, &erasure.Request{ID: "er-1", Kind: erasure.Person, User: "user-1"}))
+	require.True(t, w.call(w.x.Get, "csv", "").Erasing, "also before the next round")
 	w.now = w.now.Add(time.Minute)
 	w.round()
 	require.True(t, w.has("user-1"), "the files wait, as those of events do")

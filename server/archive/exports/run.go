@@ -86,6 +86,7 @@ type progress struct {
 	events, bytes int64
 	last, failed  string
 	erasing       bool
+	erasures      uint64 // log index of the last deletion that erasing takes into account
 }
 
 // New returns the exports of a store into an archive's object store. Run writes them.
@@ -273,7 +274,7 @@ func (x *Exports) step(ctx context.Context, name string, erasures uint64, erasin
 
 // note records the progress of an export.
 func (x *Exports) note(name string, erasures uint64, err error) {
-	var n progress
+	n := progress{erasures: erasures}
 	for _, m := range x.months[name] {
 		for i := range m.Parts {
 			q := &m.Parts[i]
