@@ -37,6 +37,15 @@ func WriteJournal(fsys vfs.FS, dataDir, backups string, text []byte) error {
 	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, JournalFile), text)
 }
 
+// HasJournal reports whether there is an intact journal next to the backups. fsys is as for WriteJournal.
+func HasJournal(fsys vfs.FS, backups string) bool {
+	text, err := vfs.ReadFile(fsys, filepath.Join(backups, JournalDir, JournalFile))
+	if err == nil {
+		_, _, err = journal.Read(text)
+	}
+	return err == nil
+}
+
 // ErrOtherServer is wrapped if a journal is not from the server of a backup.
 var ErrOtherServer = errors.New("the journal of deletions is from another server than the backup")
 

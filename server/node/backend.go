@@ -14,7 +14,6 @@ import (
 	"spoor/cluster/datadir"
 	"spoor/engine"
 	enginelog "spoor/engine/audit"
-	"spoor/engine/erasure/journal"
 	"spoor/engine/query"
 	"spoor/engine/query/feature"
 	"spoor/engine/query/parser"
@@ -308,10 +307,8 @@ func (b *Backend) Backup(ctx context.Context, name string, progress engine.Progr
 		return nil, server.ErrNoBackupDir
 	}
 	report, err := b.backups.write(ctx, name, progress)
-	if _, hasJournal := b.db.Document(journal.SecretKind, journal.SecretName); err == nil && hasJournal {
-		if err := b.writeJournal(ctx); err != nil { // it may be damaged or gone, and no deletion may come to replace it
-			b.backups.log.Warn(journalWarning, "error", err)
-		}
+	if err == nil {
+		b.repairJournal(ctx)
 	}
 	return report, err
 }

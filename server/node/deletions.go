@@ -159,6 +159,18 @@ func (n *Node) lastDeletion() (index uint64, err error) {
 	return view.Erasures(), nil
 }
 
+// repairJournal writes the journal next to the backups if it is damaged or missing. An intact one stays: another node may have
+// written it, with deletions that this one has not received yet.
+func (b *Backend) repairJournal(ctx context.Context) {
+	_, hasSecret := b.db.Document(journal.SecretKind, journal.SecretName)
+	if !hasSecret || datadir.HasJournal(b.FS, b.backups.files.Dir) {
+		return
+	}
+	if err := b.writeJournal(ctx); err != nil {
+		b.backups.log.Warn(journalWarning, "error", err)
+	}
+}
+
 func (b *Backend) writeJournal(ctx context.Context) error {
 	b.journaling.Lock()
 	defer b.journaling.Unlock()
