@@ -216,6 +216,21 @@ func TestDamagedMetadataDoesNotKeepDeletionsFromTheArchive(t *testing.T) {
 	}
 }
 
+func TestADamagedFileDoesNotKeepDamagedMetadataFromBeingReplaced(t *testing.T) {
+	w := newWorld(t, directory(t))
+	w.fill(1, 300, 4)
+	w.at(2, 2)
+	w.round()
+	files := w.days()[0].Files
+	require.NoError(t, w.store.Remove(t.Context(), files[0].Key))
+	require.NoError(t, w.store.Put(t.Context(), files[1].Key, bytes.NewReader(make([]byte, files[1].Bytes)), files[1].Bytes))
+	w.spoilMetadata("snap_")
+	w.erase(&erasure.Request{Kind: erasure.Person, User: "u1"}, func(_, sent string) bool { return strings.Contains(sent, `"u1"`) })
+	w.restart()
+	w.round()
+	w.check(day0.AddDate(0, 0, 1))
+}
+
 func TestDamagedMetadataOfAnOldDayIsReplacedWithinADay(t *testing.T) {
 	w := newWorld(t, directory(t))
 	w.fill(3, 50, 1)

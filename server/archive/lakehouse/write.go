@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -67,7 +68,8 @@ func (w *writing) addColumns(ctx context.Context, files []File) error {
 	return w.meta.evolve(iceberg.NewSchema(schema.ID+1, fields...))
 }
 
-// readColumns returns the columns of files by key.
+// readColumns returns the columns of files by key. A damaged or missing file counts as having the fixed ones, because the archive
+// cannot write it again while the table fails.
 func (t *Table) readColumns(ctx context.Context, files []File) (map[string][]parquet.Column, error) {
 	columns := make([][]parquet.Column, len(files))
 	reading, ctx := errgroup.WithContext(ctx)
@@ -75,9 +77,13 @@ func (t *Table) readColumns(ctx context.Context, files []File) (map[string][]par
 	for i, f := range files {
 		reading.Go(func() (err error) {
 			in := &footer{ctx: ctx, store: t.store, key: f.Key, size: f.Bytes}
-			if columns[i], err = t.keys.Columns(in, f.Bytes); err != nil {
-				return fmt.Errorf("read columns of %s: %w", f.Key, err)
+			if columns[i], err = t.keys.Columns(in, f.Bytes); err == nil {
+				return nil
 			}
+			if in.failed != nil && !errors.Is(in.failed, objstore.ErrMissing) {
+				return fmt.Errorf("read columns of %s: %w", f.Key, in.failed)
+			}
+			columns[i] = t.spec.Columns
 			return nil
 		})
 	}
@@ -96,17 +102,19 @@ const tailBytes = 64 << 10
 
 // footer reads an object and keeps its end.
 type footer struct {
-	ctx   context.Context
-	store objstore.Store
-	key   string
-	size  int64
-	tail  []byte
+	ctx    context.Context
+	store  objstore.Store
+	key    string
+	size   int64
+	tail   []byte
+	failed error // the last error of the store
 }
 
 func (f *footer) ReadAt(p []byte, off int64) (int, error) {
 	start := max(0, f.size-tailBytes)
 	if off < start || off+int64(len(p)) > f.size {
 		if err := f.store.ReadAt(f.ctx, f.key, p, off); err != nil {
+			f.failed = err
 			return 0, err
 		}
 		return len(p), nil
@@ -114,6 +122,7 @@ func (f *footer) ReadAt(p []byte, off int64) (int, error) {
 	if f.tail == nil {
 		tail := make([]byte, f.size-start)
 		if err := f.store.ReadAt(f.ctx, f.key, tail, start); err != nil {
+			f.failed = err
 			return 0, err
 		}
 		f.tail = tail
