@@ -350,6 +350,7 @@ func (t *Archive) load(ctx context.Context) error {
 	if t.erasedV, _, err = readJSON(ctx, t.store, erasedKey, &t.erased); err != nil {
 		return err
 	}
+	t.status.erased(t.erased.Erasures)
 	if t.personsV, _, err = readJSON(ctx, t.store, personsKey, &t.persons); err != nil {
 		return err
 	}
@@ -503,6 +504,7 @@ func (t *Archive) replaceErased(ctx context.Context, index uint64) error {
 		return err
 	}
 	t.erased, t.erasedV = e, version
+	t.status.erased(index)
 	return nil
 }
 

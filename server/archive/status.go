@@ -87,7 +87,13 @@ func (s *status) ended(t *Archive, now time.Time, err error) {
 		return
 	}
 	s.Failures = 0
-	s.Erasures = t.erased.Erasures
+}
+
+// erased records the log index up to which deletions were applied to all files.
+func (s *status) erased(index uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.Erasures = index
 }
 
 // update counts what the archive has.
@@ -121,8 +127,9 @@ func (t *Archive) Status() Status {
 	defer t.status.mu.Unlock()
 	s := t.status.Status
 	s.Place = t.store.String()
-	s.Pending = s.Leads && (err != nil || lastDeletion != s.Erasures)
-	if !t.status.completeAt.IsZero() {
+	leads := !t.status.completeAt.IsZero() // unlike s.Leads, also during the first round
+	s.Pending = leads && (err != nil || lastDeletion != s.Erasures)
+	if leads {
 		s.Lag = max(0, t.opts.Now().Sub(t.status.completeAt).Round(time.Second).Seconds())
 	}
 	return s

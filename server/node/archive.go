@@ -88,6 +88,7 @@ func (c *ArchiveConfig) open(node Config, fsys vfs.FS, back *Backend) *archiveWr
 	w.exports = exports.New(c.Store, back, exports.Options{
 		FS:          fsys,
 		Mine:        func() bool { return back.Leads() && w.archive.IsWell() },
+		Leads:       back.Leads,
 		Jobs:        w.jobs,
 		Dir:         filepath.Join(node.DataDir, exportsWorkDir),
 		EraseWithin: node.EraseWithin,

@@ -44,9 +44,11 @@ type Options struct {
 	// Mine reports whether this node may write: it is the leader, and the last round of the archive
 	// succeeded, so the archive belongs to this store.
 	Mine func() bool
-	Jobs *jobs.Jobs // for showing progress
-	FS   vfs.FS     // for temporary files; default: the operating system's
-	Dir  string     // for temporary files; it is emptied
+	// Leads reports whether this node is the leader. Default: Mine.
+	Leads func() bool
+	Jobs  *jobs.Jobs // for showing progress
+	FS    vfs.FS     // for temporary files; default: the operating system's
+	Dir   string     // for temporary files; it is emptied
 	// EraseWithin is the maximum time until deleted data is removed from files. Default: 24 h.
 	// Removal starts after half of it.
 	EraseWithin time.Duration
@@ -91,6 +93,9 @@ type progress struct {
 
 // New returns the exports of a store into an archive's object store. Run writes them.
 func New(raw objstore.Store, store Store, opts Options) *Exports {
+	if opts.Leads == nil {
+		opts.Leads = opts.Mine
+	}
 	if opts.FS == nil {
 		opts.FS = vfs.OS()
 	}
@@ -147,6 +152,11 @@ func (x *Exports) Round(ctx context.Context) error {
 	if !x.opts.Mine() {
 		x.months = nil
 		x.counts = counts{}
+		if !x.opts.Leads() { // only the next leader knows how the exports go on
+			x.mu.Lock()
+			clear(x.progress)
+			x.mu.Unlock()
+		}
 		return nil
 	}
 	erasures, err := x.erasures()
