@@ -106,6 +106,8 @@ type Config struct {
 	// StateLost says that the state machine is empty because its files were damaged. The node receives the state of another
 	// one before it starts. Its log and its votes are intact, so it stays the same member.
 	StateLost bool
+	// OnStateLost is called with the id of the cluster before that transfer, during which Open does not return. It can be nil.
+	OnStateLost func(clusterID string)
 	// OnTransport is called with the connection to the other nodes, before the node starts.
 	OnTransport func(*transport.Transport)
 

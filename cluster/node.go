@@ -129,6 +129,9 @@ func (n *Node) open(sm StateMachine) error {
 // openState checks that the state machine and the log belong together, and starts the library.
 func (n *Node) openState(sm StateMachine, trans raft.Transport) error {
 	if n.cfg.StateLost {
+		if n.cfg.OnStateLost != nil {
+			n.cfg.OnStateLost(n.store.Cluster().String())
+		}
 		if err := n.receiveLost(); err != nil {
 			return err
 		}

@@ -287,6 +287,11 @@ func (db *DB) upload(ctx context.Context, content io.ReaderAt, r *segment.Reader
 	if err := db.nameObjects(); err != nil {
 		return fileMeta{}, err
 	}
+	if claim := db.cold.Options().Claim; claim != nil {
+		if err := claim(ctx, db.ObjectPrefix()); err != nil {
+			return fileMeta{}, fmt.Errorf("%w: %w", errPut, err)
+		}
+	}
 	meta := fileMeta{Name: db.newName(segmentSuffix), Cold: sum}
 	db.offloading.swept = false // a failure after this leaves an object behind
 	if err := db.cold.Put(ctx, db.objectKey(meta.Name), content, r.Size(), sum); err != nil {

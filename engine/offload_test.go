@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -424,6 +425,28 @@ func TestAFailureOfAnyCallWhileDaysGoToTheObjectStoreLosesNothing(t *testing.T) 
 			require.NoError(t, db.Close())
 		}
 	}
+}
+
+func TestNoObjectIsUploadedBeforeItsOwnerIsRecorded(t *testing.T) {
+	far := newObjects()
+	refusal := errors.New("still starting")
+	claimed := ""
+	o := coldOptions(far)
+	o.Claim = func(_ context.Context, prefix string) error {
+		claimed = prefix
+		return refusal
+	}
+	db, _, now := oldStore(t, vfs.NewMem(), Options{FlushRows: 60, Cold: o})
+	require.ErrorIs(t, db.Offload(t.Context(), now), refusal)
+	require.Empty(t, far.of)
+
+	refusal = nil
+	require.NoError(t, db.Offload(t.Context(), now))
+	require.NotEmpty(t, far.of)
+	for key := range far.of {
+		require.Equal(t, claimed, path.Dir(key))
+	}
+	require.NoError(t, db.Close())
 }
 
 func TestWhileTheObjectStoreIsAwayOldDaysAreAnErrorInTimeAndAllElseGoesOn(t *testing.T) {

@@ -23,6 +23,15 @@ type Owner struct {
 	Node    string `json:"node"`
 }
 
+// Claim records that a prefix is that of the node's store.
+func (o Owner) Claim(ctx context.Context, store Store, prefix string) error {
+	b, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	return store.Put(ctx, ownersDir+prefix, bytes.NewReader(b), int64(len(b)))
+}
+
 // Janitor removes the offloaded segments of stores that a cluster no longer has. It never touches those of other clusters, or
 // without a known owner.
 type Janitor struct {
@@ -40,10 +49,7 @@ func (j *Janitor) Claim(ctx context.Context, prefix string) error {
 	if prefix == j.claimed {
 		return nil
 	}
-	b, err := json.Marshal(j.Self)
-	if err == nil {
-		err = j.Store.Put(ctx, ownersDir+prefix, bytes.NewReader(b), int64(len(b)))
-	}
+	err := j.Self.Claim(ctx, j.Store, prefix)
 	if err == nil {
 		j.claimed = prefix
 	}

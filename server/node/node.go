@@ -107,6 +107,7 @@ type Node struct {
 	acme         *https.ACME                   // nil unless the certificate comes from it
 	certificates map[string]health.Certificate // all in use, by who sees them
 	erased       chan struct{}                 // deleted data has left the segments, but the log may still have it
+	owner        *objectOwner
 }
 
 // Open opens the data of a node, and joins the cluster if the configuration says so. Errors in the
@@ -123,6 +124,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, fs: fsys, log: cfg.Logger, checks: newReplicas(cfg.Replicas, cfg.Logger),
 		certificates: map[string]health.Certificate{}, erased: make(chan struct{}, 1),
+		owner: newObjectOwner(cfg.Archive.Store, cfg.ID),
 	}
 	if err := n.openCertificate(); err != nil {
 		return nil, err
@@ -130,6 +132,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err := n.openStore(ctx); err != nil {
 		return nil, err
 	}
+	n.owner.setCluster(n.raft.Status().ClusterID)
 	n.checks.start(n.raft, n.db)
 	n.raftLog = NewRaftLog(n.raft)
 	n.backend = NewBackend(n.raftLog, n.db, time.Now)
@@ -155,6 +158,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 
 func (n *Node) openEngine() (err error) {
 	cfg := &n.cfg
+	offloading := cfg.Archive.offloadOptions(n.fs)
+	offloading.Claim = n.owner.claim
 	n.db, err = engine.Open(filepath.Join(cfg.DataDir, datadir.StoreDir), engine.Options{
 		FS:          n.fs,
 		Logger:      n.log,
@@ -165,7 +170,7 @@ func (n *Node) openEngine() (err error) {
 		OnErased:    n.noteErased,
 		OnHash:      n.checks.checker.OnHash,
 		OnDamage:    n.checks.noteDamage,
-		Cold:        cfg.Archive.offloadOptions(n.fs),
+		Cold:        offloading,
 	})
 	return err
 }
@@ -263,7 +268,7 @@ func (n *Node) openRaft(ctx context.Context, lost bool) (err error) {
 		Logger:    n.log,
 		OnFatal:   n.cfg.OnFatal,
 		Installer: n.checks.receiver(n.db, n.fs, n.cfg.DataDir),
-		StateLost: lost, OnTransport: n.checks.transport.Store,
+		StateLost: lost, OnStateLost: n.owner.setCluster, OnTransport: n.checks.transport.Store,
 	}
 	options, err := n.joinCluster(ctx, &cfg)
 	if err != nil {
