@@ -122,27 +122,25 @@ func (s *status) update(t *Archive) {
 
 // Status returns the current status.
 func (t *Archive) Status() Status {
-	lastDeletion, err := t.lastDeletion()
 	t.status.mu.Lock()
-	defer t.status.mu.Unlock()
-	s := t.status.Status
+	s, completeAt := t.status.Status, t.status.completeAt
+	t.status.mu.Unlock()
 	s.Place = t.store.String()
-	leads := !t.status.completeAt.IsZero() // unlike s.Leads, also during the first round
-	s.Pending = leads && (err != nil || lastDeletion != s.Erasures)
-	if leads {
-		s.Lag = max(0, t.opts.Now().Sub(t.status.completeAt).Round(time.Second).Seconds())
+	if !completeAt.IsZero() { // this node leads; s.Leads says so only after its first round
+		s.Lag = max(0, t.opts.Now().Sub(completeAt).Round(time.Second).Seconds())
+		s.Pending = t.mayHaveDeletionsAfter(s.Erasures)
 	}
 	return s
 }
 
-// lastDeletion returns the log index of the last deletion in the store. A round knows only those from before it began.
-func (t *Archive) lastDeletion() (index uint64, err error) {
+// mayHaveDeletionsAfter asks the store, because a round knows only the deletions from before it began.
+func (t *Archive) mayHaveDeletionsAfter(index uint64) bool {
 	view, err := t.events.View()
 	if err != nil {
-		return 0, err
+		return true
 	}
 	defer view.Release()
-	return view.Erasures(), nil
+	return view.Erasures() != index
 }
 
 // Check is for spoor doctor.
