@@ -31,7 +31,7 @@ type OffloadOptions struct {
 	// Held reports whether the archive has the events of a day, so that local files may be removed.
 	// nil means always.
 	Held func(ctx context.Context, day int32) (bool, error)
-	// Claim is called before each upload, to record whose the prefix of the object is; see Owner. It can be nil.
+	// Claim is called before each upload, to record which node owns the prefix; see Owner. It can be nil.
 	Claim func(ctx context.Context, prefix string) error
 }
 

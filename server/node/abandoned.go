@@ -19,7 +19,7 @@ const (
 	maxOwnerWait = 10 * time.Second
 )
 
-// objectOwner says whose objects are before they are uploaded. Otherwise a node that stops for good right after an upload would
+// objectOwner records the owner of objects before they are uploaded. Otherwise a node that stops for good right after an upload would
 // leave objects that nobody ever deletes.
 type objectOwner struct {
 	store objstore.Store
