@@ -77,13 +77,9 @@ func (x *exec) funnel() (Result, error) {
 	err = x.parallel(pl.ranges, func(i int, w *scan.Worker) error {
 		p := &funnelPart{groups: scan.NewTuples(len(x.q.By))}
 		results[i] = p
-		switch {
-		case pl.strategy.kind == sweepSteps:
-			return x.sweepFunnel(w, pl, nil, p)
-		case pl.strategy.sweepsOthers:
-			return x.sweepThenWalk(w, pl, p)
-		}
-		return pl.walk.run(w, pl.days, pl.all, nil, p)
+		return x.sweepAndWalk(w, pl,
+			func(only scan.Bits) error { return x.sweepFunnel(w, pl, only, p) },
+			func(only scan.Bits) error { return pl.walk.run(w, pl.days, pl.all, only, p) })
 	})
 	if err != nil {
 		return nil, err
@@ -311,7 +307,7 @@ func (x *exec) sweepFunnel(w *scan.Worker, pl *funnelPlan, only scan.Bits, p *fu
 		for s := 1; s < len(pl.sels); s++ {
 			p.lags[s] = slices.Clone(k.Lags(s))
 		}
-		p.convert = slices.Clip(p.lags[len(pl.sels)-1]) // sweepThenWalk appends to both
+		p.convert = slices.Clip(p.lags[len(pl.sels)-1]) // a walk after the sweep appends to both
 		if len(x.q.By) > 0 {
 			k.Deepest(func(tag uint32, lags []int64) {
 				c := p.group(tag)

@@ -5,16 +5,23 @@ import (
 	"spoor/segment"
 )
 
-// sweepThenWalk computes a funnel that is a plain one for most people, and goes through the others person by person.
-func (x *exec) sweepThenWalk(w *scan.Worker, pl *funnelPlan, p *funnelPart) error {
+// sweepAndWalk applies the strategy of a funnel to a range of persons: it calls sweep for those who can be counted step by step, and
+// then walk for the others. only has a bit for each of them; nil means all.
+func (x *exec) sweepAndWalk(w *scan.Worker, pl *funnelPlan, sweep, walk func(only scan.Bits) error) error {
+	if pl.strategy.kind == sweepSteps {
+		return sweep(nil)
+	}
+	if !pl.strategy.sweepsOthers {
+		return walk(nil)
+	}
 	swept, walked, err := x.splitPeople(w, pl)
 	if err != nil {
 		return err
 	}
-	if err := x.sweepFunnel(w, pl, swept, p); err != nil || walked.Count() == 0 {
+	if err := sweep(swept); err != nil || walked.Count() == 0 {
 		return err
 	}
-	return pl.walk.run(w, pl.days, pl.all, walked, p)
+	return walk(walked)
 }
 
 // splitPeople returns the people for whom a funnel is a plain one, and those who have an excluded event or two events at the same

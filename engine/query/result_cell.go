@@ -113,7 +113,9 @@ func (x *exec) funnelPersons(at ResultCell) (*cellPersons, error) {
 	err = x.parallel(pl.ranges, func(i int, w *scan.Worker) error {
 		found[i] = x.cellPersons(at)
 		cell := &funnelCell{cellPersons: found[i], at: at, group: group, plan: pl, groups: scan.NewTuples(len(x.q.By))}
-		return cell.find(w)
+		return x.sweepAndWalk(w, pl,
+			func(only scan.Bits) error { return cell.sweep(w, only) },
+			func(only scan.Bits) error { return cell.walk(w, only) })
 	})
 	sum := x.cellPersons(at)
 	for _, p := range found {
@@ -133,24 +135,6 @@ type funnelCell struct {
 	plan   *funnelPlan
 	groups *scan.Tuples
 	wanted []bool // by number in groups
-}
-
-// find reads the events in the same way as the funnel does.
-func (c *funnelCell) find(w *scan.Worker) error {
-	if c.plan.strategy.kind == sweepSteps {
-		return c.sweep(w, nil)
-	}
-	if !c.plan.strategy.sweepsOthers {
-		return c.walk(w, nil)
-	}
-	swept, walked, err := c.x.splitPeople(w, c.plan)
-	if err != nil {
-		return err
-	}
-	if err := c.sweep(w, swept); err != nil || walked.Count() == 0 {
-		return err
-	}
-	return c.walk(w, walked)
 }
 
 func (c *funnelCell) sweep(w *scan.Worker, only scan.Bits) error {
