@@ -14,7 +14,6 @@ import (
 	"github.com/apache/iceberg-go"
 	"github.com/stretchr/testify/require"
 
-	"spoor/engine/erasure"
 	"spoor/engine/objstore"
 	"spoor/server/archive/lakehouse"
 )
@@ -118,7 +117,7 @@ func TestTheTableFollowsThePropertiesOfEvents(t *testing.T) {
 	require.Contains(t, table.Properties["schema.name-mapping.default"], "properties/Coupon:str")
 	w.checkTable()
 
-	w.erase(&erasure.Request{Kind: erasure.Person, User: "gone"}, func(_, sent string) bool { return strings.Contains(sent, `"gone"`) })
+	w.eraseUser("gone")
 	w.round()
 	w.now = w.now.Add(3 * time.Hour)
 	w.round()
@@ -206,7 +205,7 @@ func TestDamagedMetadataDoesNotKeepDeletionsFromTheArchive(t *testing.T) {
 			w.at(4, 2)
 			w.round()
 			w.spoilMetadata(prefix)
-			w.erase(&erasure.Request{Kind: erasure.Person, User: "gone"}, func(_, sent string) bool { return strings.Contains(sent, `"gone"`) })
+			w.eraseUser("gone")
 			w.round()
 			w.now = w.now.Add(3 * time.Hour)
 			w.round()
@@ -225,7 +224,7 @@ func TestADamagedFileDoesNotKeepDamagedMetadataFromBeingReplaced(t *testing.T) {
 	require.NoError(t, w.store.Remove(t.Context(), files[0].Key))
 	require.NoError(t, w.store.Put(t.Context(), files[1].Key, bytes.NewReader(make([]byte, files[1].Bytes)), files[1].Bytes))
 	w.spoilMetadata("snap_")
-	w.erase(&erasure.Request{Kind: erasure.Person, User: "u1"}, func(_, sent string) bool { return strings.Contains(sent, `"u1"`) })
+	w.eraseUser("u1")
 	w.restart()
 	w.round()
 	w.check(day0.AddDate(0, 0, 1))
