@@ -10,7 +10,7 @@ import (
 type funnelStrategy struct {
 	kind   strategyKind
 	reason string // why no faster strategy is exact
-	// sweepsOthers: only people with certain events need this strategy, and sweepSteps counts the others. See sweepThenWalk.
+	// sweepsOthers: only people with certain events need this strategy, and sweepSteps counts the others. See sweepAndWalk.
 	sweepsOthers bool
 }
 
