@@ -48,6 +48,10 @@ func bareEvent(name string) bool {
 
 func (p *printer) sel(s *EventSel) {
 	p.alternatives(s)
+	p.firstTime(s)
+}
+
+func (p *printer) firstTime(s *EventSel) {
 	if s.First {
 		p.raw(" first time")
 		if s.FirstWhere != nil {
@@ -222,5 +226,6 @@ func selInParens(s *EventSel) string {
 	p.alternative(&a)
 	p.raw(")")
 	p.bracket(where)
+	p.firstTime(s)
 	return p.text()
 }

@@ -3,6 +3,7 @@ package parser
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,8 @@ import (
 // text at 2026-05-10T12:00:00Z, `each` one line of `parse` per line of input.
 func TestQueryTexts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		if strings.Contains(path, "fuzz") {
+		// The fuzzer and rapid save failing inputs below testdata, too.
+		if filepath.Ext(path) != ".txt" {
 			return
 		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
