@@ -182,7 +182,7 @@ func (p *projects) follow(ctx context.Context) {
 	if err := p.node.raft.WaitReady(ctx); err != nil {
 		return // ctx has ended
 	}
-	p.setAsideDeleted(ctx)
+	p.setAsideDeleted()
 	ticker := time.NewTicker(groupsEvery)
 	defer ticker.Stop()
 	for {
@@ -197,12 +197,17 @@ func (p *projects) follow(ctx context.Context) {
 
 // setAsideDeleted renames the directories of projects that were deleted while this node was down. Otherwise, a new project with the same
 // name would find them.
-func (p *projects) setAsideDeleted(ctx context.Context) {
+func (p *projects) setAsideDeleted() {
+	p.changing.Lock() // a project that is being created has a directory before it has a name in the log
+	defer p.changing.Unlock()
+	if p.closed {
+		return
+	}
 	dirs, err := datadir.Projects(p.node.cfg.DataDir)
 	for _, dir := range dirs {
 		if name := filepath.Base(dir); !slices.Contains(p.node.server.ProjectNames(), name) && p.find(name) == nil {
-			_, stopErr := p.Stop(ctx, name)
-			err = errors.Join(err, stopErr)
+			_, renameErr := p.setAside(name)
+			err = errors.Join(err, renameErr)
 		}
 	}
 	if err != nil {
