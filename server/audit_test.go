@@ -79,7 +79,10 @@ func TestAChangeIsInTheSameLogEntryAsItsRecord(t *testing.T) {
 	n := start(t, auditing())
 	index := n.do("PUT", "/api/boards/sales", []byte(`{"title":"Sales","tiles":[]}`)).header.Get("X-Spoor-Index")
 	n.do("PUT", "/api/boards/sales", []byte(`{"title":"Sales","tiles":[],"description":"secret text"}`))
-	n.auditLog("") // writes the record of the start, which has an entry of its own
+	// Records without a change get entries of their own. The first view writes that of the start, the second that of the first
+	// view; its own is a repetition, which waits for a minute.
+	n.auditLog("")
+	n.auditLog("")
 	entries := n.log.entries.Load()
 	require.Equal(t, 200, n.do("DELETE", "/api/boards/sales", nil).status)
 	require.Equal(t, entries+1, n.log.entries.Load())

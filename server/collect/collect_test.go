@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -154,14 +152,7 @@ func TestTheServerKnowsTheSameAsWithDirectSending(t *testing.T) {
 		post(t, direct+r.Path, r.Body)
 		post(t, []string{a, b}[random.IntN(2)]+r.Path, r.Body)
 	}
-	want := collecttest.Knowledge(t, direct)
-	got := collecttest.Knowledge(t, consumer)
-	for deadline := time.Now().Add(maxWait); fmt.Sprint(got) != fmt.Sprint(want) && time.Now().Before(deadline); got = collecttest.Knowledge(t, consumer) {
-		time.Sleep(50 * time.Millisecond)
-	}
-	for _, name := range slices.Sorted(maps.Keys(want)) {
-		require.Equal(t, want[name], got[name], name)
-	}
+	collecttest.RequireSameKnowledge(t, direct, consumer, maxWait)
 }
 
 func TestNothingIsLostWhileKafkaIsAway(t *testing.T) {

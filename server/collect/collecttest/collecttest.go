@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -59,8 +61,24 @@ func Traffic(random *rand.Rand, length int) (requests []Request) {
 	return requests
 }
 
-// Knowledge returns what a server knows about this traffic: the results of some queries, and all people.
-func Knowledge(t testing.TB, url string) map[string]any {
+// RequireSameKnowledge waits until the server at url knows the same about this traffic as the one at reference.
+func RequireSameKnowledge(t testing.TB, reference, url string, wait time.Duration) {
+	t.Helper()
+	var want, got map[string]any
+	for deadline := time.Now().Add(wait); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		want = knowledge(t, reference) // again each time, because the points of a trend move on with the hour
+		got = knowledge(t, url)
+		if reflect.DeepEqual(want, got) {
+			return
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(want)) {
+		require.Equal(t, want[name], got[name], "%s at %s", name, url)
+	}
+}
+
+// knowledge returns what a server knows about this traffic: the results of some queries, and all people.
+func knowledge(t testing.TB, url string) map[string]any {
 	all := map[string]any{}
 	for _, query := range []string{
 		"funnel view -> cart -> buy within 1h last 1d", "funnel view -> buy within 30m last 1d by price", "top eventName of any last 1d",

@@ -2,11 +2,9 @@ package reliability
 
 import (
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -86,14 +84,7 @@ func TestKilledCollectorsKafkaAndServerChangeNothing(t *testing.T) {
 			restart()
 		}
 	}
-	want := collecttest.Knowledge(t, direct.url())
-	got := collecttest.Knowledge(t, server.url())
-	for deadline := time.Now().Add(time.Minute); fmt.Sprint(got) != fmt.Sprint(want) && time.Now().Before(deadline); got = collecttest.Knowledge(t, server.url()) {
-		time.Sleep(100 * time.Millisecond)
-	}
-	for _, name := range slices.Sorted(maps.Keys(want)) {
-		require.Equal(t, want[name], got[name], name)
-	}
+	collecttest.RequireSameKnowledge(t, direct.url(), server.url(), time.Minute)
 }
 
 // TestGrowingChangesNoResult moves a running system from one node to three, and then behind collectors and Kafka, as docs/operate/scale.md says. All
@@ -157,11 +148,7 @@ func TestGrowingChangesNoResult(t *testing.T) {
 			if _, err := http.Get(url(address) + "/readyz"); err != nil {
 				continue // there is no such node yet
 			}
-			want, got := collecttest.Knowledge(t, control.url()), map[string]any{}
-			require.Eventually(t, func() bool {
-				got = collecttest.Knowledge(t, url(address))
-				return fmt.Sprint(got) == fmt.Sprint(want)
-			}, time.Minute, 100*time.Millisecond, "%s differs after %d requests", address, sent)
+			collecttest.RequireSameKnowledge(t, control.url(), url(address), time.Minute)
 		}
 	}
 	during(func() {})
