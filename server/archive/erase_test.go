@@ -2,6 +2,7 @@ package archive_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"runtime"
@@ -174,6 +175,23 @@ func TestADeletionIsPendingFromTheMomentItIsStored(t *testing.T) {
 	w.now = w.now.Add(3 * time.Hour)
 	w.round()
 	require.False(t, w.tier.Status().Pending)
+}
+
+func TestANewLeaderReportsAPendingDeletionDuringItsFirstRound(t *testing.T) {
+	w := newWorld(t, directory(t))
+	w.fill(1, 50, 4)
+	w.at(2, 2)
+	w.round()
+	w.eraseUser("u1")
+	var pending []bool
+	w.opts.Store = func(context.Context) (string, error) { // the first thing that a round asks
+		pending = append(pending, w.tier.Status().Pending)
+		return "store-1", nil
+	}
+	w.restart()
+	w.round()
+	require.NotEmpty(t, pending)
+	require.True(t, pending[0])
 }
 
 func TestADayThatDoesNotFitIntoMemoryIsComparedOnDisk(t *testing.T) {

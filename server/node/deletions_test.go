@@ -38,6 +38,25 @@ func TestABackupReplacesADamagedJournal(t *testing.T) {
 	})
 }
 
+// In a shared directory, it can be a newer one from another node.
+func TestABackupLeavesAnIntactJournal(t *testing.T) {
+	dir := t.TempDir()
+	cfg := config(t, filepath.Join(dir, "data"))
+	cfg.BackupDir = filepath.Join(dir, "backups")
+	run(t, cfg, func(url string) {
+		backUp := func() os.FileInfo {
+			require.Contains(t, post(t, url+"/api/admin/backup", `{"name":"b"}`), `"files"`)
+			info, err := os.Stat(filepath.Join(cfg.BackupDir, datadir.JournalDir, datadir.JournalFile))
+			require.NoError(t, err)
+			return info
+		}
+		eraseUser(t, url, "person", "ada")
+		first, second, third := backUp(), backUp(), backUp()
+		// The server also writes it once in the background, because of the deletion.
+		require.True(t, os.SameFile(first, second) || os.SameFile(second, third), "each backup replaced the journal")
+	})
+}
+
 func TestNobodyComesBackWithABackup(t *testing.T) {
 	dir := t.TempDir()
 	cfg := config(t, filepath.Join(dir, "data"))

@@ -237,6 +237,21 @@ func TestAnExportThatIsKilledAtAnyMomentGoesOnBehindItsLastFile(t *testing.T) {
 	}
 }
 
+func TestAFormerLeaderStopsReportingAPendingDeletion(t *testing.T) {
+	s, err := objstore.Open(t.TempDir(), objstore.Options{})
+	require.NoError(t, err)
+	w := newWorld(t, s)
+	w.fill(1)
+	w.at(4, 0)
+	w.call(w.x.Create, "", `{"name":"all","format":"ndjson","to":"2026-05-02"}`)
+	w.round()
+	require.NoError(t, erase(w, &erasure.Request{ID: "er-1", Kind: erasure.Person, User: "user-1"}))
+	require.True(t, w.call(w.x.Get, "all", "").Erasing)
+	w.leads = false
+	w.round()
+	require.False(t, w.call(w.x.Get, "all", "").Erasing, "it would never learn that the next leader is done")
+}
+
 func TestErasuresReachTheFilesOfExportsWithinTheirTime(t *testing.T) {
 	s, err := objstore.Open(t.TempDir(), objstore.Options{})
 	require.NoError(t, err)
