@@ -39,11 +39,11 @@ VERSION := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev
 COMMIT  := $(shell git rev-parse --short=12 HEAD 2>/dev/null)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
-.PHONY: help build install run demo cluster scale-demo test sdk sdk-go sdk-js clients web test-web test-firefox screenshots s3 kafka duckdb engines trino lint docs fuzz bench profile bench-peers plots golden reliability trials trials-quick trials-long year sizes soak release test-release module fmt clean FORCE
+.PHONY: help build install run demo cluster scale-demo test test-engine test-server sdk sdk-go sdk-js clients web test-web test-firefox screenshots s3 kafka duckdb engines trino lint docs fuzz bench profile bench-peers plots golden reliability trials trials-quick trials-long year sizes soak release test-release module fmt clean FORCE
 
 # These compile with the flags of bin/spoor, so that they find its packages in Go's cache.
-test sdk-go clients lint docs trials trials-quick trials-long sizes year: export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
-test sdk-go clients lint docs trials trials-quick trials-long sizes year: export CGO_ENABLED = 0
+test-engine test-server sdk-go clients lint docs trials trials-quick trials-long sizes year: export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
+test-engine test-server sdk-go clients lint docs trials trials-quick trials-long sizes year: export CGO_ENABLED = 0
 
 help: ## Show this list
 	@echo "Usage: make TARGET. Targets:"
@@ -94,12 +94,24 @@ scale-demo: build kafka s3 ## Run collectors, Kafka, a server, object storage, D
 	$(INSTALLENGINES) || { echo 'pip could not install DuckDB and ClickHouse; the lines above say why.' >&2; exit 1; }; \
 	KAFKADIR='$(KAFKADIR)' S3DIR='$(S3DIR)' ENGINES='$(ENGINES)' EVENTS=$(EVENTS) deploy/scale-demo.sh
 
-# With -count=1 where tests build the server themselves: Go's cache of results does not know that they depend on its code.
 test: ## Run all tests, with the race detector if there is a C compiler
-	@$(if $(RACE),,echo 'No C compiler found: testing without the race detector.';) \
-	$(TEST) $$($(GO) list ./... | grep -vE '$(NORACE)'); \
-	$(PLAINTEST) -count=1 ./tools/spoor/reliability $(if $(RACE),./engine/query) $$($(GO) list ./... | grep -E '$(NORACE)')
-	@$(MAKE) --no-print-directory sdk-go
+	@$(MAKE) --no-print-directory -j1 test-engine test-server sdk-go
+
+# $(call testpackages,LIST,SLOW) tests the packages that the command LIST prints. Without -race, SLOW goes first.
+# With -count=1 where tests build the server themselves: Go's cache of results does not know that they depend on its code.
+define testpackages
+@$(if $(RACE),,echo 'No C compiler found: testing without the race detector.';) \
+$(TEST) $$($(1) | grep -vE '$(NORACE)'); \
+$(PLAINTEST) -count=1 $(2) $$($(1) | grep -E '$(NORACE)')
+endef
+
+ENGINE = ^spoor/(engine|index|segment)(/|$$)
+
+test-engine: ## Test storage, indexes and queries
+	$(call testpackages,$(GO) list ./... | grep -E '$(ENGINE)',$(if $(RACE),./engine/query))
+
+test-server: ## Test the cluster, the server and the tools
+	$(call testpackages,$(GO) list ./... | grep -vE '$(ENGINE)',./tools/spoor/reliability)
 
 sdk-go: ## Test the Go SDK against the server
 	@cd sdk/go; $(GO) vet ./...; $(TEST) -count=1 ./...; cd ../../examples/go; $(GO) vet ./...; $(TEST) ./...
