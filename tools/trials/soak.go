@@ -23,7 +23,7 @@ const soakMeasures = 60
 // nodes need must stay flat.
 func soak(length time.Duration, visits int, charts string) step {
 	return step{"soak", func(ctx context.Context, w *world, r *rand.Rand) (string, error) {
-		s := &shop{w: w, writes: map[*machine][]float64{}, queries: map[*machine][]float64{}}
+		s := &shop{w: w, latencies: map[series][]float64{}}
 		if err := errors.Join(
 			w.pick(r).answer(ctx, http.MethodPut, "/api/metrics/events", `{"query":"trend count of any every 1m"}`),
 			w.pick(r).answer(ctx, http.MethodPut, "/api/alerts/quiet", `{"title":"Quiet","query":"trend count of any last 15m","condition":{"type":"below","value":1}}`),
@@ -45,6 +45,7 @@ func soak(length time.Duration, visits int, charts string) step {
 			for n, m := range w.all() {
 				nodes[n] = append(nodes[n], s.measure(ctx, m))
 			}
+			s.sayQueries()
 		}
 		stop()
 		s.running.Wait()
@@ -64,10 +65,44 @@ type shop struct {
 	running                 sync.WaitGroup
 	events, asked, operated int // each belongs to one goroutine
 
-	mu              sync.Mutex
-	writes, queries map[*machine][]float64 // milliseconds, since the last measure
-	failed          error                  // the first one
+	mu        sync.Mutex
+	latencies map[series][]float64 // milliseconds, since the last measure
+	failed    error                // the first one
 }
+
+// A series is the requests whose latencies are summarized together.
+type series struct {
+	node *machine // nil: all nodes
+	name string   // allWrites, recentQueries, or the text of a query
+}
+
+const (
+	allWrites     = "writes"
+	recentQueries = "queries"
+)
+
+var (
+	// The chart shows these. Those that follow people still read the whole day.
+	queriesOfRecentEvents = []string{
+		"funnel viewed -> added -> bought within 1d by context.device last 10m",
+		"trend sum(price), users of bought every 1m last 10m",
+		"top properties.sku of viewed last 10m limit 10",
+		"sessions last 10m",
+		"paths from added depth 3 last 10m",
+		"events of bought newest limit 50",
+	}
+	// These count more and more events.
+	queriesOfAllEvents = []string{
+		"funnel viewed -> added -> bought within 1d by context.device last 1d",
+		"retention kept -> kept every day last 7d",
+		"trend sum(price), users of bought every hour last 1d",
+		"top properties.sku of viewed last 1d limit 10",
+		sqlOfAllEvents,
+	}
+	allQueries = slices.Concat(queriesOfRecentEvents, queriesOfAllEvents)
+)
+
+const sqlOfAllEvents = "select count(*), sum(price) from events where event = 'bought'"
 
 func (s *shop) note(err error) {
 	if err == nil {
@@ -91,8 +126,8 @@ func (s *shop) repeat(ctx context.Context, r *rand.Rand, every time.Duration, f 
 	})
 }
 
-// post sends a request, again if the server asks for it, and adds the whole time to latencies.
-func (s *shop) post(ctx context.Context, m *machine, latencies map[*machine][]float64, path, body string) (err error) {
+// post sends a request, again if the server asks for it, and adds the whole time to each series.
+func (s *shop) post(ctx context.Context, m *machine, path, body string, to ...series) (err error) {
 	began := time.Now()
 	_ = retry(ctx, time.Minute, func() error {
 		_, err = m.wait(ctx, http.MethodPost, path, body)
@@ -106,7 +141,9 @@ func (s *shop) post(ctx context.Context, m *machine, latencies map[*machine][]fl
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	latencies[m] = append(latencies[m], time.Since(began).Seconds()*1000)
+	for _, key := range to {
+		s.latencies[key] = append(s.latencies[key], time.Since(began).Seconds()*1000)
+	}
 	return nil
 }
 
@@ -119,23 +156,27 @@ func (s *shop) visit(ctx context.Context, m *machine, r *rand.Rand) error {
 		fmt.Fprintf(&b, `{"eventId":"shop-%d","eventName":%q,"anonymousId":"browser-%d","properties":{"price":%d,"sku":"sku-%d"},"context":{"device":%q}}`+"\n",
 			s.events, []string{"viewed", "added", "bought", "viewed"}[min(i, 3)], visitor, r.IntN(100), r.IntN(2000), oneOf(r, "mobile", "desktop"))
 	}
-	if err := s.post(ctx, m, s.writes, "/api/events/batch", b.String()); err != nil || r.IntN(10) > 0 {
+	if err := s.post(ctx, m, "/api/events/batch", b.String(), series{m, allWrites}); err != nil || r.IntN(10) > 0 {
 		return err
 	}
-	return s.post(ctx, m, s.writes, "/api/identify", fmt.Sprintf(`{"userId":"customer-%d","anonymousId":"browser-%[1]d","traits":{"plan":%q}}`, visitor, oneOf(r, "free", "pro")))
+	identify := fmt.Sprintf(`{"userId":"customer-%d","anonymousId":"browser-%[1]d","traits":{"plan":%q}}`, visitor, oneOf(r, "free", "pro"))
+	return s.post(ctx, m, "/api/identify", identify, series{m, allWrites})
 }
 
 func oneOf[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
 
 func (s *shop) analyze(ctx context.Context, m *machine, r *rand.Rand) error {
 	s.asked++
-	if r.IntN(20) == 0 {
-		return s.post(ctx, m, s.queries, "/api/sql", "select count(*), sum(price) from events where event = 'bought'")
+	query := oneOf(r, allQueries...)
+	path := "/api/query"
+	if query == sqlOfAllEvents {
+		path = "/api/sql"
 	}
-	return s.post(ctx, m, s.queries, "/api/query", oneOf(r,
-		"funnel viewed -> added -> bought within 1d by context.device last 1d", "retention kept -> kept every day last 7d",
-		"trend sum(price), users of bought every hour last 1d", "top properties.sku of viewed last 1d limit 10",
-		"sessions last 10m", "paths from added depth 3 last 10m", "events of bought newest limit 50"))
+	to := []series{{name: query}}
+	if slices.Contains(queriesOfRecentEvents, query) {
+		to = append(to, series{m, recentQueries})
+	}
+	return s.post(ctx, m, path, query, to...)
 }
 
 // watchLive opens a stream of events, and goes away without a word.
@@ -160,19 +201,29 @@ func (s *shop) operate(ctx context.Context, m *machine, _ *rand.Rand) error {
 func (s *shop) measure(ctx context.Context, m *machine) measure {
 	now := measure{at: time.Now()}
 	s.note(m.measure(ctx, &now))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	p95 := func(latencies map[*machine][]float64) float64 {
-		all := latencies[m]
-		delete(latencies, m)
-		if len(all) == 0 {
-			return math.NaN()
-		}
-		slices.Sort(all)
-		return all[len(all)*95/100]
-	}
-	now.write, now.query = p95(s.writes), p95(s.queries)
+	now.write = s.takePercentile(series{m, allWrites}, 95)
+	now.query = s.takePercentile(series{m, recentQueries}, 95)
 	s.w.say("%s %s: %.0f MB memory, %.0f MB disk, %.0f files, %.0f goroutines, p95 of writes %.1f ms, of queries %.1f ms",
 		now.at.Format(time.TimeOnly), m.name(), now.memory/1e6, now.disk/1e6, now.files, now.goroutines, now.write, now.query)
 	return now
+}
+
+// sayQueries shows which queries are slow.
+func (s *shop) sayQueries() {
+	for _, query := range allQueries {
+		s.w.say("median of %.1f ms: %s", s.takePercentile(series{name: query}, 50), query)
+	}
+}
+
+// takePercentile returns a percentile of a series in milliseconds, or NaN if it is empty, and starts the series anew.
+func (s *shop) takePercentile(key series, percent int) float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := s.latencies[key]
+	delete(s.latencies, key)
+	if len(all) == 0 {
+		return math.NaN()
+	}
+	slices.Sort(all)
+	return all[len(all)*percent/100]
 }
