@@ -457,7 +457,7 @@ func (c *copier) sum(ctx context.Context, fsys vfs.FS, name string, n int64, w i
 }
 
 // Restore copies a backup to an empty directory, compares every byte with its checksum, and
-// verifies the new store. The log continues after the report's AppliedIndex.
+// verifies the new store. A new log must continue after the report's AppliedIndex, which can be higher than that of the backup.
 func Restore(ctx context.Context, src vfs.FS, srcDir string, dst vfs.FS, dstDir string,
 	progress Progress,
 ) (*BackupReport, error) {
@@ -491,7 +491,7 @@ func restore(ctx context.Context, src vfs.FS, srcDir string, dst vfs.FS, dstDir 
 	if err != nil {
 		return nil, err
 	}
-	report := &BackupReport{AppliedIndex: m.Applied, Files: len(m.Backup), Copied: len(m.Backup)}
+	report := &BackupReport{AppliedIndex: m.asStore().Applied, Files: len(m.Backup), Copied: len(m.Backup)}
 	for _, f := range m.Backup {
 		report.Bytes += f.Bytes
 	}
@@ -528,10 +528,18 @@ func copyBack(ctx context.Context, src vfs.FS, srcDir string, dst vfs.FS, dstDir
 		}
 		c.add(f)
 	}
+	return writeManifest(dst, dstDir, m.asStore())
+}
+
+// asStore returns the manifest of a store that is made from a backup. Such a store gets a new log, which must begin after Through:
+// the files that are ahead would skip its entries, as if they had them already.
+func (m *manifest) asStore() *manifest {
 	store := *m
+	store.Applied = max(m.Applied, m.Through)
+	store.Through = 0
 	store.Backup = nil
 	store.Erasure = nil
-	return writeManifest(dst, dstDir, &store)
+	return &store
 }
 
 // manifestFiles returns the names of all files of a manifest.

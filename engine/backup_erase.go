@@ -90,10 +90,7 @@ func unpackBackup(ctx context.Context, fsys vfs.FS, dir, work string, m *manifes
 			return err
 		}
 	}
-	store := *m
-	store.Backup = nil
-	store.Erasure = nil
-	return writeManifest(fsys, work, &store)
+	return writeManifest(fsys, work, m.asStore())
 }
 
 // erasingMemory is for the events of a backup while deletions are applied to it.

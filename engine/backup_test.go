@@ -9,13 +9,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"spoor/engine/erasure"
+	"spoor/engine/event"
+	"spoor/engine/person"
 	"spoor/internal/race"
 	"spoor/internal/vfs"
+	"spoor/segment/batch"
 )
 
-// restored restores a backup and compares it with the model at its index; then the log goes on.
+// restored restores a backup and compares it with the model at its index, which it returns. Then the log goes on, unless the
+// store was written during the backup and skips some of it.
 func restored(t *testing.T, src vfs.FS, dir string, log []logEntry) uint64 {
 	t.Helper()
 	mem := vfs.NewMem()
@@ -23,8 +29,15 @@ func restored(t *testing.T, src vfs.FS, dir string, log []logEntry) uint64 {
 	require.NoError(t, err)
 	db := memStore(t, mem, Options{FlushRows: 100})
 	require.Equal(t, report.AppliedIndex, db.DurableIndex())
-	m := modelAt(log, db.DurableIndex())
+	backup, err := readManifest(src, dir)
+	require.NoError(t, err)
+	m := modelAt(log, backup.Applied)
 	checkRows(t, db, m, false)
+	if backup.Through > backup.Applied {
+		require.Equal(t, backup.Through, report.AppliedIndex)
+		require.NoError(t, db.Close())
+		return backup.Applied
+	}
 	for i := int(db.DurableIndex()); i < len(log); i++ {
 		want := m.apply(&log[i])
 		if got := applyEntry(db, log, i); log[i].del == nil {
@@ -87,6 +100,93 @@ func TestABackupOfAStoreThatIsWrittenHoldsOneMoment(t *testing.T) {
 	require.Positive(t, linked)
 	require.Equal(t, uint64(len(log)), restored(t, others, "backup", log))
 	require.NoError(t, db.Close())
+}
+
+// backUpWhileBusy writes a backup to "b" whose documents and traits are newer than its events, as on any server with traffic.
+func backUpWhileBusy(t *testing.T, mem *vfs.Mem) *DB {
+	var db *DB
+	var once sync.Once
+	writeMore := func(vfs.Call) {
+		once.Do(func() {
+			require.NoError(t, db.Apply(db.NextEntry(), eventEntry(t, "second")).Err)
+			for range 10 {
+				require.NoError(t, db.Apply(db.NextEntry(), PutEntry("key", "leaked", []byte(`{}`))).Err)
+				require.NoError(t, db.Apply(db.NextEntry(), planEntry("free")).Err)
+			}
+		})
+	}
+	isFlush := func(op vfs.Op, name string) bool { return op == vfs.OpCreate && strings.Contains(name, segmentSuffix) }
+	db = memStore(t, vfs.NewFault(mem, vfs.Plan{Only: isFlush, Before: writeMore}), Options{})
+	t.Cleanup(func() { require.NoError(t, db.Close()) })
+	require.NoError(t, db.Apply(1, eventEntry(t, "first")).Err)
+	report, err := db.Backup(t.Context(), mem, "b", nil)
+	require.NoError(t, err)
+	require.Less(t, report.AppliedIndex, db.AppliedIndex())
+	return db
+}
+
+func eventEntry(t *testing.T, id string) []byte {
+	d := event.NewDecoder(event.DefaultLimits())
+	_, rejected := d.Add([]byte(`{"eventId":"`+id+`","eventName":"viewed","userId":"ada"}`), "", nil)
+	require.Nil(t, rejected)
+	return EventsEntry(nil, d.Seal(scriptStart))
+}
+
+func planEntry(plan string) []byte {
+	return IdentifyEntry(person.IdentifyCall{
+		UserID: []byte("ada"), Time: scriptStart, Traits: []event.Leaf{{Path: "plan", Kind: batch.KindString, Text: []byte(plan)}},
+	})
+}
+
+// openRestored restores the backup in "b", and returns the log index after which the caller is told to continue.
+func openRestored(t *testing.T, mem *vfs.Mem) (*DB, uint64) {
+	other := vfs.NewMem()
+	report, err := Restore(t.Context(), mem, "b", other, "data", nil)
+	require.NoError(t, err)
+	db := memStore(t, other, Options{})
+	t.Cleanup(func() { require.NoError(t, db.Close()) })
+	return db, report.AppliedIndex
+}
+
+func plansOf(db *DB) (plans []string) {
+	values, _ := db.state().traits.Sample("plan", 10)
+	for _, v := range values {
+		plans = append(plans, string(v.Text))
+	}
+	return plans
+}
+
+func TestTheFirstChangesAfterARestoreTakeEffect(t *testing.T) {
+	mem := vfs.NewMem()
+	backUpWhileBusy(t, mem)
+	db, last := openRestored(t, mem)
+	require.Equal(t, []string{"free"}, plansOf(db))
+
+	require.NoError(t, db.Apply(last+1, DeleteEntry("key", "leaked")).Err)
+	require.NoError(t, db.Apply(last+2, planEntry("pro")).Err)
+	_, hasKey := db.Document("key", "leaked")
+	assert.False(t, hasKey)
+	assert.Equal(t, []string{"pro"}, plansOf(db))
+}
+
+func TestADeletionReachesTheBackupOfABusyStore(t *testing.T) {
+	mem := vfs.NewMem()
+	db := backUpWhileBusy(t, mem)
+	entry, err := EraseEntry(&erasure.Request{ID: "one", Kind: erasure.Person, User: "ada", At: scriptStart})
+	require.NoError(t, err)
+	_, err = db.EraseBackup(t.Context(), mem, "b", BackupErasure{Journal: "j1"}, func(backup *DB) ([]string, error) {
+		return nil, backup.Apply(backup.NextEntry(), entry).Err
+	})
+	require.NoError(t, err)
+
+	for name, content := range filesOf(t, mem, "b") {
+		assert.NotContains(t, string(content), "free", name)
+	}
+	back, _ := openRestored(t, mem)
+	assert.Empty(t, plansOf(back))
+	records, err := back.Erasures()
+	require.NoError(t, err)
+	assert.Len(t, records, 1)
 }
 
 func TestASecondBackupCopiesOnlyWhatIsNew(t *testing.T) {

@@ -126,7 +126,19 @@ func (b *backup) restoreElsewhere(ctx context.Context) (refused, err error) {
 	if refused != nil {
 		return refused, nil
 	}
-	return nil, errors.Join(other.start(), other.ready(ctx), other.checkEvents(ctx, promised), other.close())
+	return nil, errors.Join(other.start(), other.ready(ctx), other.checkChange(ctx), other.checkEvents(ctx, promised), other.close())
+}
+
+// checkChange saves a query and reads it.
+func (m *machine) checkChange(ctx context.Context) error {
+	const path = "/api/queries/after-the-restore"
+	if _, err := m.wait(ctx, http.MethodPut, path, `{"query":"trend count of any"}`); err != nil {
+		return err
+	}
+	if _, err := m.wait(ctx, http.MethodGet, path, ""); err != nil {
+		return fmt.Errorf("a query was saved after the restore, but: %w", err)
+	}
+	return nil
 }
 
 // restoreCluster makes a new cluster of a backup, in the network of the old one.
