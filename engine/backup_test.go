@@ -169,6 +169,26 @@ func TestTheFirstChangesAfterARestoreTakeEffect(t *testing.T) {
 	assert.Equal(t, []string{"pro"}, plansOf(db))
 }
 
+func TestTheFirstChangeAfterALostLogTakesEffect(t *testing.T) {
+	mem := vfs.NewMem()
+	backUpWhileBusy(t, mem)
+	image := mem.CrashClone(rand.New(rand.NewPCG(1, 1)))
+	db := memStore(t, image, Options{})
+	require.NoError(t, db.Apply(db.NextEntry(), eventEntry(t, "second")).Err) // all that is left of the log
+	_, err := db.Checkpoint(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, db.Close())
+
+	db = memStore(t, image, Options{})
+	defer func() { require.NoError(t, db.Close()) }()
+	db.SkipLostEntries()
+	last, err := db.Checkpoint(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, db.Apply(last+1, DeleteEntry("key", "leaked")).Err)
+	_, hasKey := db.Document("key", "leaked")
+	require.False(t, hasKey)
+}
+
 func TestADeletionReachesTheBackupOfABusyStore(t *testing.T) {
 	mem := vfs.NewMem()
 	db := backUpWhileBusy(t, mem)

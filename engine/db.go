@@ -531,6 +531,12 @@ func (db *DB) LastReceived() int64 { return db.progress.lastReceived.Load() }
 // AppliedIndex returns the index of the last applied log entry.
 func (db *DB) AppliedIndex() uint64 { return db.progress.applied.Load() }
 
+// SkipLostEntries prepares the store for a new log, when the old one has ended: it raises AppliedIndex past entries that only some files
+// have, which would otherwise skip new entries with those indexes. Call Checkpoint next, and not Apply at the same time.
+func (db *DB) SkipLostEntries() {
+	db.progress.applied.Store(max(db.progress.applied.Load(), db.progress.through))
+}
+
 // DurableIndex returns the log index up to which all entries are durable in the store's own files.
 func (db *DB) DurableIndex() uint64 { return db.progress.durable.Load() }
 

@@ -335,7 +335,7 @@ func (db *DB) commit(e edit, install func()) error {
 	if e.forget {
 		m.Forgotten = min(db.state().erasures.Load().Last(), applied)
 	}
-	if through := db.progress.applied.Load(); through > applied {
+	if through := max(db.progress.applied.Load(), db.progress.through); through > applied {
 		m.Through = through
 	}
 	for f, index := range e.done {

@@ -85,6 +85,7 @@ func recoverInto(ctx context.Context, o RecoverOptions, db *engine.DB, r *Recove
 		if err := applyLog(ctx, o, log, db, r); err != nil {
 			return err
 		}
+		db.SkipLostEntries() // a state from another node can be ahead of this log
 		if r.Index, err = db.Checkpoint(ctx); err != nil {
 			return err
 		}
