@@ -215,7 +215,7 @@ func (s *shop) sayQueries() {
 	}
 }
 
-// takePercentile returns a percentile of a series in milliseconds, or NaN if it is empty, and starts the series anew.
+// takePercentile returns a percentile of a series in milliseconds, or NaN if it is empty, and then empties the series.
 func (s *shop) takePercentile(key series, percent int) float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
