@@ -192,10 +192,9 @@ func TestTheFirstChangeAfterALostLogTakesEffect(t *testing.T) {
 func TestADeletionReachesTheBackupOfABusyStore(t *testing.T) {
 	mem := vfs.NewMem()
 	db := backUpWhileBusy(t, mem)
-	entry, err := EraseEntry(&erasure.Request{ID: "one", Kind: erasure.Person, User: "ada", At: scriptStart})
-	require.NoError(t, err)
-	_, err = db.EraseBackup(t.Context(), mem, "b", BackupErasure{Journal: "j1"}, func(backup *DB) ([]string, error) {
-		return nil, backup.Apply(backup.NextEntry(), entry).Err
+	entry := eraseEntry(t, erasure.Request{ID: "one", Kind: erasure.Person, User: "ada", At: scriptStart})
+	_, err := db.EraseBackup(t.Context(), mem, "b", BackupErasure{Journal: "j1"}, func(backup *DB) ([]string, error) {
+		return nil, backup.Apply(backup.NextEntry(), entry.data).Err
 	})
 	require.NoError(t, err)
 

@@ -177,7 +177,7 @@ func TestADeletionIsPendingFromTheMomentItIsStored(t *testing.T) {
 	require.False(t, w.tier.Status().Pending)
 }
 
-func TestANewLeaderReportsAPendingDeletionDuringItsFirstRound(t *testing.T) {
+func TestANewLeaderReportsAPendingDeletionImmediately(t *testing.T) {
 	w := newWorld(t, directory(t))
 	w.fill(1, 50, 4)
 	w.at(2, 2)

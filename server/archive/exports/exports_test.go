@@ -58,6 +58,12 @@ type world struct {
 	leads bool
 }
 
+func directory(t *testing.T) objstore.Store {
+	s, err := objstore.Open(t.TempDir(), objstore.Options{})
+	require.NoError(t, err)
+	return s
+}
+
 func newWorld(t *testing.T, store objstore.Store) *world {
 	db, err := engine.Open(filepath.Join(t.TempDir(), "store"), engine.Options{ManualCompaction: true, MemoryBytes: 32 << 20})
 	require.NoError(t, err)
@@ -138,9 +144,7 @@ func (w *world) at(days int, hours float64) {
 }
 
 func TestAScheduleWritesOneFileAPeriodHoweverOftenTheNodeRestarts(t *testing.T) {
-	s, err := objstore.Open(t.TempDir(), objstore.Options{})
-	require.NoError(t, err)
-	w := newWorld(t, s)
+	w := newWorld(t, directory(t))
 	w.fill(4)
 	w.call(w.x.Create, "", `{"name":"daily","from":"2026-05-01","every":"day","format":"ndjson","delay":"6h"}`)
 	w.call(w.x.Create, "", `{"name":"hourly","from":"2026-05-02","to":"2026-05-03","every":"hour","format":"csv"}`)
@@ -212,14 +216,13 @@ func (b *broken) Replace(ctx context.Context, key string, content []byte, versio
 
 func TestAnExportThatIsKilledAtAnyMomentGoesOnBehindItsLastFile(t *testing.T) {
 	for left := range 11 {
-		inner, err := objstore.Open(t.TempDir(), objstore.Options{})
-		require.NoError(t, err)
+		inner := directory(t)
 		b := &broken{inner, left}
 		w := newWorld(t, b)
 		w.fill(5)
 		w.at(12, 0)
 		w.call(w.x.Create, "", `{"name":"all","format":"ndjson","to":"2026-05-06"}`)
-		err = w.x.Round(context.Background())
+		err := w.x.Round(context.Background())
 		if left < 10 {
 			require.ErrorIs(t, err, errBroken)
 			require.Equal(t, "failed", w.call(w.x.Get, "all", "").Progress)
@@ -238,9 +241,7 @@ func TestAnExportThatIsKilledAtAnyMomentGoesOnBehindItsLastFile(t *testing.T) {
 }
 
 func TestAFormerLeaderStopsReportingAPendingDeletion(t *testing.T) {
-	s, err := objstore.Open(t.TempDir(), objstore.Options{})
-	require.NoError(t, err)
-	w := newWorld(t, s)
+	w := newWorld(t, directory(t))
 	w.fill(1)
 	w.at(4, 0)
 	w.call(w.x.Create, "", `{"name":"all","format":"ndjson","to":"2026-05-02"}`)
@@ -253,9 +254,7 @@ func TestAFormerLeaderStopsReportingAPendingDeletion(t *testing.T) {
 }
 
 func TestErasuresReachTheFilesOfExportsWithinTheirTime(t *testing.T) {
-	s, err := objstore.Open(t.TempDir(), objstore.Options{})
-	require.NoError(t, err)
-	w := newWorld(t, s)
+	w := newWorld(t, directory(t))
 	w.fill(3)
 	w.at(4, 0)
 	for _, format := range []string{"ndjson", "csv", "parquet"} {
@@ -307,9 +306,7 @@ func erase(w *world, r *erasure.Request) error {
 }
 
 func TestAnExportThatEndsLeavesOrTakesItsFiles(t *testing.T) {
-	s, err := objstore.Open(t.TempDir(), objstore.Options{})
-	require.NoError(t, err)
-	w := newWorld(t, s)
+	w := newWorld(t, directory(t))
 	w.fill(3)
 	w.at(2, 0)
 	const definition = `{"name":"daily","from":"2026-05-01","every":"day","delay":"0s"}`
@@ -330,9 +327,9 @@ func TestAnExportThatEndsLeavesOrTakesItsFiles(t *testing.T) {
 	w.round()
 	require.Empty(t, w.files())
 	left := 0
-	require.NoError(t, s.List(context.Background(), "", func(objstore.Object) error { left++; return nil }))
+	require.NoError(t, w.store.List(context.Background(), "", func(objstore.Object) error { left++; return nil }))
 	require.Zero(t, left)
-	_, err = w.x.Get(&api.Request{Name: "daily"})
+	_, err := w.x.Get(&api.Request{Name: "daily"})
 	require.Error(t, err)
 	b, err := json.Marshal(w.call(w.x.Create, "", definition))
 	require.NoError(t, err)
@@ -340,9 +337,7 @@ func TestAnExportThatEndsLeavesOrTakesItsFiles(t *testing.T) {
 }
 
 func TestExpiredEventsLeaveTheFilesOfExports(t *testing.T) {
-	s, err := objstore.Open(t.TempDir(), objstore.Options{})
-	require.NoError(t, err)
-	w := newWorld(t, s)
+	w := newWorld(t, directory(t))
 	w.fill(3)
 	w.at(4, 0)
 	w.call(w.x.Create, "", `{"name":"days","format":"parquet","from":"2026-05-01","to":"2026-05-04"}`)
@@ -360,9 +355,7 @@ func TestExpiredEventsLeaveTheFilesOfExports(t *testing.T) {
 }
 
 func TestLateEventsReplaceTheFileOfTheirHourIfThatIsWanted(t *testing.T) {
-	store, err := objstore.Open(t.TempDir(), objstore.Options{})
-	require.NoError(t, err)
-	w := newWorld(t, store)
+	w := newWorld(t, directory(t))
 	w.fill(1)
 	w.at(0, 4.5)
 	w.call(w.x.Create, "", `{"name":"once","from":"2026-05-01","to":"2026-05-01T04:00:00Z","every":"hour"}`)
