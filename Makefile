@@ -126,7 +126,7 @@ CLIENTS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/spoor-clients
 
 clients: ## Test published SDKs of other products against the server
 	@command -v node >/dev/null 2>&1 || echo 'No node found: its clients are not tested.'; \
-	cd server/compat/clienttest; $(GO) vet ./...; SPOOR_CLIENTS_DIR='$(CLIENTS)' $(GO) test -count=1 -parallel 16 -timeout 25m
+	cd server/ingestion/compat/clienttest; $(GO) vet ./...; SPOOR_CLIENTS_DIR='$(CLIENTS)' $(GO) test -count=1 -parallel 16 -timeout 25m
 
 # Where the S3 server of the tests is installed, for the next time too; they look there.
 VERSITYGW := github.com/versity/versitygw/cmd/versitygw@v1.8.0
@@ -142,7 +142,7 @@ kafka: ## Install Kafka for the tests of collectors, which are skipped without i
 	@[ -d '$(KAFKADIR)' ] && exit; \
 	for program in java mvn; do command -v $$program >/dev/null || { echo "No $$program found. Install Java 17 and Maven, such as: apt install openjdk-17-jre-headless maven" >&2; exit 1; }; done; \
 	echo 'Installing Kafka in $(KAFKADIR)'; rm -rf '$(KAFKADIR).part'; \
-	timeout 600 mvn --quiet --batch-mode -f server/kafka/kafkatest/pom.xml dependency:copy-dependencies -DoutputDirectory='$(KAFKADIR).part' || { echo 'Maven could not download Kafka; the lines above say why.' >&2; exit 1; }; \
+	timeout 600 mvn --quiet --batch-mode -f server/delivery/kafka/kafkatest/pom.xml dependency:copy-dependencies -DoutputDirectory='$(KAFKADIR).part' || { echo 'Maven could not download Kafka; the lines above say why.' >&2; exit 1; }; \
 	mv '$(KAFKADIR).part' '$(KAFKADIR)'
 
 # Where the engines of Python are installed, for the next time too; the tests look there.

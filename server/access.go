@@ -8,11 +8,11 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/admission"
-	"spoor/server/audit"
-	"spoor/server/auth"
-	"spoor/server/members"
-	"spoor/server/routing"
+	"spoor/server/access/members"
+	"spoor/server/core/admission"
+	"spoor/server/core/audit"
+	"spoor/server/core/auth"
+	"spoor/server/core/routing"
 )
 
 // caller is who sent a request: a program with a key, or a member who is signed in.

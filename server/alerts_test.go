@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/notify"
+	"spoor/server/delivery/notify"
 )
 
 func TestAnAlertFiresWhenEventsStopAndResolvesWithTheNextOne(t *testing.T) {

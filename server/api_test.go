@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/auth"
-	"spoor/server/export"
+	"spoor/server/core/auth"
+	"spoor/server/delivery/export"
 )
 
 func TestAQueryCanBeTextJSONOrAURLParameter(t *testing.T) {

@@ -6,10 +6,10 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine"
-	"spoor/server/api"
 	"spoor/server/archive"
 	"spoor/server/archive/exports"
-	"spoor/server/health"
+	"spoor/server/core/api"
+	"spoor/server/core/health"
 )
 
 // Archive reports the state of the Parquet archive.

@@ -14,9 +14,9 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/query/parser"
-	"spoor/server/audit"
-	"spoor/server/auth"
-	"spoor/server/routing"
+	"spoor/server/core/audit"
+	"spoor/server/core/auth"
+	"spoor/server/core/routing"
 )
 
 // auditRule says how the audit log records the requests of a route.

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/audit"
+	"spoor/server/core/audit"
 )
 
 // TestTheDashboardHasASentenceForEveryAction compares the server's actions with web/src/lib/audit.ts.

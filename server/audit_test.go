@@ -14,8 +14,8 @@ import (
 	"spoor/engine"
 	enginelog "spoor/engine/audit"
 	"spoor/server"
-	"spoor/server/audit"
-	"spoor/server/auth"
+	"spoor/server/core/audit"
+	"spoor/server/core/auth"
 	"spoor/server/node"
 )
 

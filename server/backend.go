@@ -1,16 +1,16 @@
 package server
 
 import (
-	"spoor/server/alerts"
-	"spoor/server/audit"
-	"spoor/server/boards"
-	"spoor/server/features"
-	"spoor/server/feed"
-	"spoor/server/flags"
-	"spoor/server/governance"
-	"spoor/server/ingest"
-	"spoor/server/metrics"
-	"spoor/server/replay"
+	"spoor/server/analytics/alerts"
+	"spoor/server/analytics/boards"
+	"spoor/server/analytics/features"
+	"spoor/server/analytics/flags"
+	"spoor/server/analytics/metrics"
+	"spoor/server/core/audit"
+	"spoor/server/delivery/feed"
+	"spoor/server/ingestion/governance"
+	"spoor/server/ingestion/ingest"
+	"spoor/server/ingestion/replay"
 )
 
 // Backend holds the parts of a node that the handlers use. Each handler names the methods that it

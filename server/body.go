@@ -11,8 +11,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/admission"
-	"spoor/server/ingest"
+	"spoor/server/core/admission"
+	"spoor/server/ingestion/ingest"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/metrics"
+	"spoor/server/analytics/metrics"
 )
 
 func (n *testNode) buy(id, at, region string) {

@@ -5,8 +5,8 @@ import (
 
 	"spoor/cluster/membership"
 	"spoor/engine"
-	"spoor/server/api"
-	"spoor/server/auth"
+	"spoor/server/core/api"
+	"spoor/server/core/auth"
 )
 
 // checkLeads returns nil while this node decides on writes.

@@ -9,7 +9,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/auth"
+	"spoor/server/core/auth"
 )
 
 // Collectors take events like a server, and write them to Kafka; see package collect. They get from here what a server has in its log.

@@ -9,11 +9,11 @@ import (
 	"github.com/google/uuid"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/admission"
-	"spoor/server/auth"
-	"spoor/server/compat"
-	"spoor/server/ingest"
-	"spoor/server/routing"
+	"spoor/server/core/admission"
+	"spoor/server/core/auth"
+	"spoor/server/core/routing"
+	"spoor/server/ingestion/compat"
+	"spoor/server/ingestion/ingest"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/auth"
+	"spoor/server/core/auth"
 	"spoor/server/web"
 )
 

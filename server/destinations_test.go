@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/notify"
+	"spoor/server/delivery/notify"
 )
 
 // receiver is another system that gets events.

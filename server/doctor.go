@@ -8,7 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/health"
+	"spoor/server/core/health"
 )
 
 // getDoctor checks what this server needs, and how this request has reached it.

@@ -16,10 +16,10 @@ import (
 	"spoor/engine/event"
 	"spoor/engine/objstore"
 	"spoor/segment"
-	"spoor/server/admission"
-	"spoor/server/api"
-	"spoor/server/ingest"
-	"spoor/server/routing"
+	"spoor/server/core/admission"
+	"spoor/server/core/api"
+	"spoor/server/core/routing"
+	"spoor/server/ingestion/ingest"
 )
 
 // Errors of a Backend that become a response of their own.

@@ -11,7 +11,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/export"
+	"spoor/server/delivery/export"
 )
 
 // Exporter reads stored events.

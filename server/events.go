@@ -10,9 +10,9 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/event"
-	"spoor/server/api"
-	"spoor/server/ingest"
-	"spoor/server/routing"
+	"spoor/server/core/api"
+	"spoor/server/core/routing"
+	"spoor/server/ingestion/ingest"
 )
 
 // postEvent stores one event.

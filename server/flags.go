@@ -15,9 +15,9 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/event"
-	"spoor/server/auth"
-	"spoor/server/flags"
-	"spoor/server/ingest"
+	"spoor/server/analytics/flags"
+	"spoor/server/core/auth"
+	"spoor/server/ingestion/ingest"
 )
 
 func (s *Server) newFlags() *flags.Flags {

@@ -7,8 +7,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/auth"
-	"spoor/server/flags"
+	"spoor/server/analytics/flags"
+	"spoor/server/core/auth"
 )
 
 // GrowthBook's SDKs have the address of a server and a client key, which they append to each path. With remote evaluation, the

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/governance"
+	"spoor/server/ingestion/governance"
 )
 
 // put stores a document and expects success.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/api"
-	"spoor/server/auth"
-	"spoor/server/compat"
-	"spoor/server/routing"
+	"spoor/server/core/api"
+	"spoor/server/core/auth"
+	"spoor/server/core/routing"
+	"spoor/server/ingestion/compat"
 )
 
 // endpoint is what serves a path: routes of the API, or a compatibility endpoint, or nothing.

@@ -18,8 +18,8 @@ import (
 
 	"spoor/internal/certs"
 	"spoor/server"
-	"spoor/server/health"
-	"spoor/server/https"
+	"spoor/server/core/health"
+	"spoor/server/core/https"
 )
 
 // secured returns the options of a server with HTTPS, the directory with its certificate, and a client that trusts it.

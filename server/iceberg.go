@@ -9,8 +9,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/objstore"
-	"spoor/server/api"
 	"spoor/server/archive"
+	"spoor/server/core/api"
 )
 
 // The Iceberg REST catalog lets other engines find the tables of the archive by the URL of this

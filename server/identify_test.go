@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/auth"
+	"spoor/server/core/auth"
 )
 
 // stats are the counts in the response to a batch.

@@ -12,10 +12,10 @@ import (
 
 	"spoor/engine/deadletter"
 	"spoor/engine/event"
-	"spoor/server/api"
-	"spoor/server/importer"
-	"spoor/server/imports"
-	"spoor/server/ingest"
+	"spoor/server/core/api"
+	"spoor/server/ingestion/importer"
+	"spoor/server/ingestion/imports"
+	"spoor/server/ingestion/ingest"
 )
 
 func (s *Server) newImports() *imports.API {

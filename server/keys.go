@@ -7,8 +7,8 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/auth"
-	"spoor/server/members"
+	"spoor/server/access/members"
+	"spoor/server/core/auth"
 )
 
 // keyStore reads the keys in the log for package auth.

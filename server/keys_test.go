@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/auth"
-	"spoor/server/compat"
-	"spoor/server/compat/segment"
+	"spoor/server/core/auth"
+	"spoor/server/ingestion/compat"
+	"spoor/server/ingestion/compat/segment"
 )
 
 // madeKey is the response to POST /api/keys.

@@ -12,8 +12,8 @@ import (
 
 	"spoor/engine/query"
 	"spoor/internal/sockets"
-	"spoor/server/auth"
-	"spoor/server/feed"
+	"spoor/server/core/auth"
+	"spoor/server/delivery/feed"
 )
 
 const (

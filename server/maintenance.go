@@ -15,8 +15,8 @@ import (
 	"spoor/cluster/datadir"
 	"spoor/engine"
 	"spoor/engine/objstore"
-	"spoor/server/api"
-	"spoor/server/jobs"
+	"spoor/server/core/api"
+	"spoor/server/core/jobs"
 )
 
 // Maintenance changes the files of this node, not their content.

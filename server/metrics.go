@@ -14,8 +14,8 @@ import (
 
 	"spoor/engine"
 	"spoor/engine/event"
-	"spoor/server/ingest"
-	"spoor/server/routing"
+	"spoor/server/core/routing"
+	"spoor/server/ingestion/ingest"
 )
 
 // serverMetrics are the metrics of one server. api.DocumentedMetrics describes them.

@@ -19,7 +19,7 @@ import (
 
 	"spoor/cluster/datadir"
 	"spoor/server"
-	"spoor/server/api"
+	"spoor/server/core/api"
 	"spoor/server/web"
 )
 

@@ -12,7 +12,7 @@ import (
 	"spoor/engine/event"
 	"spoor/engine/person"
 	"spoor/engine/query/parser"
-	"spoor/server/ingest"
+	"spoor/server/ingestion/ingest"
 )
 
 // Persons links ids to persons and keeps their traits.

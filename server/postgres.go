@@ -15,8 +15,8 @@ import (
 
 	"spoor/engine/query"
 	"spoor/engine/query/sql"
-	"spoor/server/audit"
-	"spoor/server/auth"
+	"spoor/server/core/audit"
+	"spoor/server/core/auth"
 	"spoor/server/postgres"
 )
 

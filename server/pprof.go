@@ -8,7 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/api"
+	"spoor/server/core/api"
 )
 
 const (

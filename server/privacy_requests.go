@@ -11,10 +11,10 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/api"
-	"spoor/server/export"
-	"spoor/server/governance"
-	"spoor/server/privacy"
+	"spoor/server/access/privacy"
+	"spoor/server/core/api"
+	"spoor/server/delivery/export"
+	"spoor/server/ingestion/governance"
 )
 
 // eventsPerPage is how many events of a person are read at once for a copy of their data.

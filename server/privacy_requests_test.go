@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/privacy"
+	"spoor/server/access/privacy"
 )
 
 func TestPeopleGetACopyOfTheirDataAndACertificateOfItsDeletion(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/api"
-	"spoor/server/export"
-	"spoor/server/features"
-	"spoor/server/flags"
+	"spoor/server/analytics/features"
+	"spoor/server/analytics/flags"
+	"spoor/server/core/api"
+	"spoor/server/delivery/export"
 )
 
 // personProfile is a person with everything that personalization needs.

@@ -12,8 +12,8 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/api"
-	"spoor/server/auth"
+	"spoor/server/core/api"
+	"spoor/server/core/auth"
 )
 
 // A project is a server of its own, with its own data directory, keys and settings, behind the path /p/NAME/ of the default

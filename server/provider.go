@@ -9,8 +9,8 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/auth"
-	"spoor/server/members"
+	"spoor/server/access/members"
+	"spoor/server/core/auth"
 )
 
 // Signing in at an identity provider: the browser goes there from getProvider, and returns to getCallback.

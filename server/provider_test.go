@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/members"
+	"spoor/server/access/members"
 )
 
 // identityProvider is an OpenID Connect provider that lets everybody in. It checks the secret and PKCE.

@@ -2,7 +2,7 @@ package server
 
 import (
 	"spoor/engine/person"
-	"spoor/server/api"
+	"spoor/server/core/api"
 )
 
 // maxSharedUsers is how many shared userIds a response lists.

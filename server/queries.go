@@ -12,7 +12,7 @@ import (
 
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
-	"spoor/server/members"
+	"spoor/server/access/members"
 )
 
 // Queries runs queries.

@@ -6,8 +6,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/query/sqlgen"
-	"spoor/server/api"
 	"spoor/server/archive/engines"
+	"spoor/server/core/api"
 )
 
 // getQueryEngine shows which queries go to another engine.

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"spoor/server"
-	"spoor/server/metrics"
+	"spoor/server/analytics/metrics"
 )
 
 // prometheus takes remote writes as Prometheus does: it refuses a whole request if a sample is not newer than the last one

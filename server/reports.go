@@ -6,8 +6,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/api"
-	"spoor/server/reports"
+	"spoor/server/analytics/reports"
+	"spoor/server/core/api"
 )
 
 // reportsID stands for all reports where the server tells keys apart, so they share one place in its queues.

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
-	"spoor/server/notify"
+	"spoor/server/delivery/notify"
 )
 
 func TestAReportShowsEveryKindOfQuery(t *testing.T) {

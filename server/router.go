@@ -9,7 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/auth"
+	"spoor/server/core/auth"
 )
 
 // router finds the routes of a path. It compares the path as it was sent, without decoding:

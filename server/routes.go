@@ -4,10 +4,10 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/event"
-	"spoor/server/api"
+	"spoor/server/analytics/reports"
 	"spoor/server/archive/exports"
-	"spoor/server/auth"
-	"spoor/server/reports"
+	"spoor/server/core/api"
+	"spoor/server/core/auth"
 	"spoor/server/web"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/query"
-	"spoor/server/governance"
+	"spoor/server/ingestion/governance"
 )
 
 // Documents keeps small named values, such as saved queries and keys, in the log.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/https"
+	"spoor/server/core/https"
 )
 
 // secureConn is a connection with TLS. A client that speaks plain HTTP gets a response that says so.

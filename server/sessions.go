@@ -8,8 +8,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/auth"
-	"spoor/server/members"
+	"spoor/server/access/members"
+	"spoor/server/core/auth"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/admission"
-	"spoor/server/annotations"
-	"spoor/server/auth"
-	"spoor/server/boards"
+	"spoor/server/analytics/annotations"
+	"spoor/server/analytics/boards"
+	"spoor/server/core/admission"
+	"spoor/server/core/auth"
 	"spoor/server/web"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/auth"
-	"spoor/server/ingest"
+	"spoor/server/core/auth"
+	"spoor/server/ingestion/ingest"
 )
 
 // arrival is the latest request of a source that stored events.

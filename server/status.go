@@ -6,7 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/api"
+	"spoor/server/core/api"
 	"spoor/server/web"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"spoor/server/compat"
+	"spoor/server/ingestion/compat"
 )
 
 // Salts of visitors are documents, so that all nodes have the same. Archives don't contain secrets.

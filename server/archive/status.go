@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"spoor/server/health"
+	"spoor/server/core/health"
 )
 
 // status is written by Run and returned by Status.

@@ -9,8 +9,8 @@ import (
 
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
-	"spoor/server/alerts"
-	"spoor/server/api"
+	"spoor/server/analytics/alerts"
+	"spoor/server/core/api"
 )
 
 // measure is the query of an alert.

@@ -16,7 +16,7 @@ import (
 	"spoor/server/archive"
 	"spoor/server/archive/engines"
 	"spoor/server/archive/exports"
-	"spoor/server/jobs"
+	"spoor/server/core/jobs"
 )
 
 // ArchiveConfig configures the Parquet archive, and the segments that are moved to object storage.

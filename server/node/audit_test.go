@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	enginelog "spoor/engine/audit"
-	"spoor/server/audit"
+	"spoor/server/core/audit"
 )
 
 func TestEachProjectHasItsOwnAuditLog(t *testing.T) {

@@ -20,9 +20,9 @@ import (
 	"spoor/engine/query/sql"
 	"spoor/internal/vfs"
 	"spoor/server"
-	"spoor/server/api"
 	"spoor/server/archive/engines"
-	"spoor/server/audit"
+	"spoor/server/core/api"
+	"spoor/server/core/audit"
 )
 
 // Log commits log entries. Its errors are those of package server.

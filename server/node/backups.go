@@ -17,10 +17,10 @@ import (
 	"spoor/engine/erasure/journal"
 	"spoor/internal/encrypted"
 	"spoor/internal/vfs"
-	"spoor/server/api"
-	"spoor/server/governance"
-	"spoor/server/health"
-	"spoor/server/privacy"
+	"spoor/server/access/privacy"
+	"spoor/server/core/api"
+	"spoor/server/core/health"
+	"spoor/server/ingestion/governance"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"spoor/engine/erasure"
 	"spoor/engine/erasure/journal"
 	"spoor/server"
-	"spoor/server/audit"
+	"spoor/server/core/audit"
 )
 
 // recordDeletion stores what it takes to repeat a deletion in a backup, before the ids of the user are gone.

@@ -7,7 +7,7 @@ import (
 	"spoor/engine"
 	"spoor/engine/erasure"
 	"spoor/engine/person"
-	"spoor/server/audit"
+	"spoor/server/core/audit"
 )
 
 // erasureActions are the names of deletions in the audit log, whichever request asks for them.

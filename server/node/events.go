@@ -10,8 +10,8 @@ import (
 	"spoor/engine/event"
 	"spoor/segment/batch"
 	"spoor/server"
-	"spoor/server/governance"
-	"spoor/server/ingest"
+	"spoor/server/ingestion/governance"
+	"spoor/server/ingestion/ingest"
 )
 
 // EventsEntry implements ingest.Log.

@@ -16,7 +16,7 @@ import (
 	"spoor/segment/batch"
 	"spoor/server"
 	"spoor/server/archive/parquet"
-	"spoor/server/export"
+	"spoor/server/delivery/export"
 )
 
 // errLimitReached ends an export after its last event.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"spoor/server/export"
+	"spoor/server/delivery/export"
 )
 
 func TestIncompleteConditionOfExport(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"spoor/engine/event"
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
-	"spoor/server/export"
-	"spoor/server/feed"
+	"spoor/server/delivery/export"
+	"spoor/server/delivery/feed"
 )
 
 // eventFeed is a feed with a filter.

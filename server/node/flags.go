@@ -13,7 +13,7 @@ import (
 	"spoor/engine/query/parser"
 	"spoor/segment/batch"
 	"spoor/server"
-	"spoor/server/flags"
+	"spoor/server/analytics/flags"
 )
 
 // KnowsID implements flags.Persons.

@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"spoor/server/auth"
-	"spoor/server/health"
-	"spoor/server/https"
+	"spoor/server/core/auth"
+	"spoor/server/core/health"
+	"spoor/server/core/https"
 )
 
 // HTTPSConfig configures the certificate of the HTTP server. Without one, the server speaks plain HTTP.

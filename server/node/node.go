@@ -25,9 +25,9 @@ import (
 	"spoor/internal/sockets"
 	"spoor/internal/vfs"
 	"spoor/server"
-	"spoor/server/auth"
-	"spoor/server/health"
-	"spoor/server/https"
+	"spoor/server/core/auth"
+	"spoor/server/core/health"
+	"spoor/server/core/https"
 )
 
 // Config configures a node.

@@ -9,7 +9,7 @@ import (
 	"spoor/cluster/membership"
 	"spoor/cluster/replicacheck"
 	"spoor/server"
-	"spoor/server/routing"
+	"spoor/server/core/routing"
 )
 
 // Peers is the cluster as package server sees it: a Membership with the errors of that package.

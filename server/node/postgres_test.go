@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"spoor/server/auth"
+	"spoor/server/core/auth"
 )
 
 func connect(t *testing.T, address, database, password string) (*pgx.Conn, error) {

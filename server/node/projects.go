@@ -14,8 +14,8 @@ import (
 	"spoor/cluster/datadir"
 	"spoor/cluster/logstore"
 	"spoor/server"
-	"spoor/server/auth"
-	"spoor/server/ingest"
+	"spoor/server/core/auth"
+	"spoor/server/ingestion/ingest"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"spoor/cluster"
 	"spoor/engine"
 	"spoor/server"
-	"spoor/server/ingest"
+	"spoor/server/ingestion/ingest"
 )
 
 // RaftLog is the Log of a node in a cluster.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	enginelog "spoor/engine/audit"
-	"spoor/server/audit"
+	"spoor/server/core/audit"
 	"spoor/tools/internal/render"
 )
 

@@ -25,7 +25,7 @@ import (
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
 	"spoor/internal/workload"
-	"spoor/server/importer"
+	"spoor/server/ingestion/importer"
 	"spoor/tools/internal/benchstore"
 
 	"spoor/tools/internal/render"

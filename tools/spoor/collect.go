@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"spoor/server/collect"
+	"spoor/server/ingestion/collect"
 )
 
 // collectCmd runs a collector.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"spoor/internal/workload"
-	"spoor/server/importer"
+	"spoor/server/ingestion/importer"
 	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"spoor/internal/sockets"
-	"spoor/server/health"
+	"spoor/server/core/health"
 	"spoor/tools/internal/render"
 )
 

@@ -10,7 +10,7 @@ import (
 	"os"
 	"time"
 
-	"spoor/server/importer"
+	"spoor/server/ingestion/importer"
 	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )

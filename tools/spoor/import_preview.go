@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"spoor/server/importer"
+	"spoor/server/ingestion/importer"
 	"spoor/tools/internal/render"
 )
 

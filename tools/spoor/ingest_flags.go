@@ -9,14 +9,14 @@ import (
 
 	"spoor/sdk/js"
 	"spoor/server"
-	"spoor/server/compat"
-	"spoor/server/compat/amplitude"
-	"spoor/server/compat/mixpanel"
-	"spoor/server/compat/posthog"
-	"spoor/server/compat/segment"
-	"spoor/server/compat/snowplow"
-	"spoor/server/governance"
-	"spoor/server/governance/enrich"
+	"spoor/server/ingestion/compat"
+	"spoor/server/ingestion/compat/amplitude"
+	"spoor/server/ingestion/compat/mixpanel"
+	"spoor/server/ingestion/compat/posthog"
+	"spoor/server/ingestion/compat/segment"
+	"spoor/server/ingestion/compat/snowplow"
+	"spoor/server/ingestion/governance"
+	"spoor/server/ingestion/governance/enrich"
 	"spoor/server/web"
 )
 

@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"spoor/server/auth"
+	"spoor/server/core/auth"
 )
 
 // memberCmd groups the commands for people with an account.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"spoor/server/privacy"
+	"spoor/server/access/privacy"
 )
 
 // privacyCmd groups the commands for requests of people about their data.

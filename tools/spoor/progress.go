@@ -10,7 +10,7 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 
-	"spoor/server/importer"
+	"spoor/server/ingestion/importer"
 	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"spoor/server/api"
+	"spoor/server/core/api"
 )
 
 // apiSections orders the paths of the API; the longest matching prefix counts.

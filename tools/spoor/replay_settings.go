@@ -11,7 +11,7 @@ import (
 	"spoor/engine/erasure"
 	"spoor/server/archive"
 	"spoor/server/archive/metadata"
-	"spoor/server/auth"
+	"spoor/server/core/auth"
 	"spoor/tools/internal/client"
 )
 

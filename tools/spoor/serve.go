@@ -15,12 +15,12 @@ import (
 
 	"spoor/internal/sockets"
 	"spoor/server"
-	"spoor/server/audit"
-	"spoor/server/auth"
-	"spoor/server/members"
-	"spoor/server/metrics"
+	"spoor/server/access/members"
+	"spoor/server/analytics/metrics"
+	"spoor/server/core/audit"
+	"spoor/server/core/auth"
+	"spoor/server/delivery/notify"
 	"spoor/server/node"
-	"spoor/server/notify"
 )
 
 // serveCmd runs the server.

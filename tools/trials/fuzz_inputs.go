@@ -96,7 +96,7 @@ func readCorpus(ctx context.Context, m *machine, source string) (*corpus, error)
 	c.queries = strings.Split(strings.Join(find("docs/query-language.md", "(?s)```spoor\n(.*?)\n```", "$1"), "\n"), "\n")
 	c.statements = find("docs/guides/sql.md", "(?s)```sql\n(.*?)\n```", "$1")
 	c.functions = slices.Compact(slices.Sorted(slices.Values(find("server/postgres/*func*.go", `"([a-z][a-z_0-9]+)"[:,]`, "$1"))))
-	c.foreign = find("server/compat/testdata/requests/*", `(?m)^post (/\S*).*\n(.*)`, "/NAME$1\n$2")
+	c.foreign = find("server/ingestion/compat/testdata/requests/*", `(?m)^post (/\S*).*\n(.*)`, "/NAME$1\n$2")
 	return c, err
 }
 

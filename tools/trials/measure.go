@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"spoor/server/reports/chart"
+	"spoor/server/analytics/reports/chart"
 )
 
 // A measure is what a server needs at one time.

@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"spoor/server/auth"
+	"spoor/server/core/auth"
 )
 
 // A size is an unusual amount of something, and questions that it could make slow or wrong.

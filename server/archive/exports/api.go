@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"spoor/server/api"
+	"spoor/server/core/api"
 )
 
 // Status is an export and its progress.

@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
-	"spoor/server/api"
-	"spoor/server/export"
+	"spoor/server/core/api"
+	"spoor/server/delivery/export"
 )
 
 // DocumentKind is the kind of the documents that define exports.

@@ -20,9 +20,9 @@ import (
 	"spoor/engine/objstore"
 	"spoor/internal/grep"
 	"spoor/server"
-	"spoor/server/api"
 	"spoor/server/archive/exports"
 	"spoor/server/archive/parquet"
+	"spoor/server/core/api"
 	"spoor/server/node"
 )
 

@@ -22,9 +22,9 @@ import (
 	"spoor/segment"
 	"spoor/server/archive"
 	"spoor/server/archive/parquet"
-	"spoor/server/export"
-	"spoor/server/governance"
-	"spoor/server/jobs"
+	"spoor/server/core/jobs"
+	"spoor/server/delivery/export"
+	"spoor/server/ingestion/governance"
 )
 
 // Store gives access to events and definitions.

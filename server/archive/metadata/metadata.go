@@ -21,13 +21,13 @@ import (
 	"spoor/engine/deadletter"
 	"spoor/engine/erasure"
 	"spoor/engine/person"
-	"spoor/server/alerts"
-	"spoor/server/annotations"
-	"spoor/server/auth"
-	"spoor/server/boards"
-	"spoor/server/features"
-	"spoor/server/metrics"
-	"spoor/server/reports"
+	"spoor/server/analytics/alerts"
+	"spoor/server/analytics/annotations"
+	"spoor/server/analytics/boards"
+	"spoor/server/analytics/features"
+	"spoor/server/analytics/metrics"
+	"spoor/server/analytics/reports"
+	"spoor/server/core/auth"
 )
 
 // Version is the version of the files.

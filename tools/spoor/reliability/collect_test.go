@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"spoor/server/collect/collecttest"
-	"spoor/server/kafka/kafkatest"
+	"spoor/server/delivery/kafka/kafkatest"
+	"spoor/server/ingestion/collect/collecttest"
 )
 
 // TestKilledCollectorsKafkaAndServerChangeNothing sends the same traffic to a server, and through two collectors and a real Kafka to another one.

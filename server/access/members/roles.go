@@ -1,0 +1,170 @@
+package members
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+
+	"spoor/server/core/api"
+	"spoor/server/core/auth"
+	"spoor/server/ingestion/governance"
+)
+
+// Built-in roles of members.
+const (
+	Owner   = "owner"   // everything, also for other owners
+	Admin   = "admin"   // everything else
+	Analyst = "analyst" // queries; changes dashboards, saved queries, alerts and reports
+	Viewer  = "viewer"  // queries
+)
+
+// RoleDocument is the kind of documents that hold custom roles.
+const RoleDocument = "role"
+
+const (
+	maxRoles      = 100
+	maxHidden     = 200
+	maxFieldBytes = 500
+	maxMinPersons = 1_000_000
+)
+
+// Role says what a member can do. A custom role is that of a viewer who sees neither some properties nor single people and
+// events. It changes nothing: what it wrote into a dashboard would be run for others, who see more.
+type Role struct {
+	Name   string   `json:"name,omitzero"` // from the name of the document
+	Hidden []string `json:"hidden"`        // paths of properties
+	// MinPersons hides numbers about fewer persons; 0 shows all.
+	MinPersons int `json:"min_persons,omitzero"`
+
+	Level    auth.Role `json:"-"` // what the role can do in the API
+	IsCustom bool      `json:"-"`
+}
+
+// LevelOf returns what a built-in role can do; auth.Open if it does not exist.
+func LevelOf(role string) auth.Role {
+	switch role {
+	case Owner, Admin:
+		return auth.Admin
+	case Analyst:
+		return auth.Edit
+	case Viewer:
+		return auth.Read
+	}
+	return auth.Open
+}
+
+// hasRole reports whether a member has a role in any project.
+func (m *Member) hasRole() bool {
+	return m.Role != "" || slices.ContainsFunc(slices.Collect(maps.Values(m.Projects)), func(role string) bool { return role != "" })
+}
+
+// Role returns a role by its name. One that does not exist can do nothing.
+func (s *Members) Role(name string) *Role {
+	if level := LevelOf(name); level != auth.Open {
+		return &Role{Name: name, Level: level}
+	}
+	if d, ok := s.store.Document(RoleDocument, name); ok {
+		return readRole(d)
+	}
+	return &Role{Name: name}
+}
+
+func readRole(d governance.Document) *Role {
+	var r Role
+	if json.Unmarshal(d.Value, &r) == nil {
+		r.Level = auth.Read
+	}
+	r.Name = d.Name
+	r.IsCustom = true
+	return &r
+}
+
+func (s *Members) customRoles() []*Role {
+	roles := []*Role{}
+	for _, d := range s.store.Documents(RoleDocument) {
+		roles = append(roles, readRole(d))
+	}
+	slices.SortFunc(roles, func(a, b *Role) int { return cmp.Compare(a.Name, b.Name) })
+	return roles
+}
+
+// PutRole creates or changes a custom role. All projects share the roles.
+func (s *Members) PutRole(c *api.Request) (any, error) {
+	if err := s.mayChangeAccount(c); err != nil {
+		return nil, err
+	}
+	var r Role
+	if err := json.Unmarshal(c.Body, &r, json.RejectUnknownMembers(true)); err != nil {
+		return nil, api.Fail(http.StatusBadRequest, "bad_role", `the body must be like {"hidden":["email","user.phone"],"min_persons":10}: %.200s`, err)
+	}
+	switch {
+	case !api.IsLine(c.Name, 1, MaxNameBytes) || LevelOf(c.Name) != auth.Open:
+		return nil, api.Fail(http.StatusBadRequest, "bad_role", "a role cannot have the name %.100q", c.Name)
+	case len(r.Hidden) > maxHidden:
+		return nil, api.Fail(http.StatusBadRequest, "bad_role", "a role can hide up to %d properties", maxHidden)
+	case r.MinPersons < 0 || r.MinPersons > maxMinPersons:
+		return nil, api.Fail(http.StatusBadRequest, "bad_role", "min_persons must be a number from 0 to %d, not %d", maxMinPersons, r.MinPersons)
+	}
+	for i, field := range r.Hidden {
+		path, err := s.opts.FieldPath(field)
+		if err != nil || len(field) > maxFieldBytes {
+			return nil, api.Fail(http.StatusBadRequest, "bad_role", "%.100q is not a property; write it as in a query, such as email or user.phone", field)
+		}
+		r.Hidden[i] = path
+	}
+	r.Name = ""
+	value, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if _, exists := s.store.Document(RoleDocument, c.Name); !exists && len(s.store.Documents(RoleDocument)) >= maxRoles {
+		return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are %d roles, which is the limit", maxRoles)
+	}
+	if c.Index, err = s.store.PutDocument(c.Context, RoleDocument, c.Name, value); err != nil {
+		return nil, err
+	}
+	r.Name = c.Name
+	return &r, nil
+}
+
+// DeleteRole deletes a custom role that nobody has.
+func (s *Members) DeleteRole(c *api.Request) (any, error) {
+	if err := s.mayChangeAccount(c); err != nil {
+		return nil, err
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if m := s.find(func(m *Member) bool {
+		return m.Role == c.Name || slices.Contains(slices.Collect(maps.Values(m.Projects)), c.Name)
+	}); m != nil {
+		return nil, api.Fail(http.StatusConflict, "in_use", "%s has this role; give them another one first", m.Email)
+	}
+	found, index, err := s.store.DeleteDocument(c.Context, RoleDocument, c.Name)
+	c.Index = index
+	if err == nil && !found {
+		err = api.Fail(http.StatusNotFound, "not_found", "there is no role %.100q", c.Name)
+	}
+	return map[string]bool{"deleted": true}, err
+}
+
+// Hides reports whether a custom role must not see a field of a query, given by its path. An object is hidden if one
+// of its members is.
+func (r *Role) Hides(path string) bool {
+	return slices.ContainsFunc(r.Hidden, func(hidden string) bool {
+		return path == hidden || strings.HasPrefix(path, hidden+".") || strings.HasPrefix(hidden, path+".")
+	})
+}
+
+func (s *Members) errUnknownRole(role string) error {
+	names := []string{Owner, Admin, Analyst, Viewer}
+	for _, r := range s.customRoles() {
+		names = append(names, r.Name)
+	}
+	return api.Fail(http.StatusBadRequest, "bad_member", "unknown role %.40q; use %s", role, strings.Join(names, ", "))
+}

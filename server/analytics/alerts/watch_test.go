@@ -1,0 +1,353 @@
+package alerts
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"spoor/server/core/api"
+	"spoor/server/delivery/notify"
+	"spoor/server/ingestion/governance"
+)
+
+// world is a log of documents, a number that changes, and a webhook.
+type world struct {
+	t *testing.T
+
+	mu        sync.Mutex
+	documents map[string]governance.Document
+	index     uint64
+	now       time.Time
+	value     float64
+	groups    func(end time.Time) map[string]float64 // instead of value
+	received  []string                               // "ID title"
+	failing   bool                                   // the webhook, after it has noted the message
+}
+
+func newWorld(t *testing.T) (*world, *httptest.Server) {
+	w := &world{t: t, documents: map[string]governance.Document{}, now: monday, value: 5}
+	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		var body struct{ ID, Title string }
+		if json.NewDecoder(r.Body).Decode(&body) != nil {
+			t.Error("no JSON")
+		}
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.received = append(w.received, body.ID+" "+body.Title)
+		if w.failing {
+			out.WriteHeader(http.StatusBadGateway)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return w, server
+}
+
+func (w *world) PutDocument(ctx context.Context, kind, name string, value []byte) (uint64, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if ctx.Err() != nil { // a node that leads no longer commits nothing
+		return 0, ctx.Err()
+	}
+	w.index++
+	w.documents[kind+"/"+name] = governance.Document{Name: name, Value: value, Index: w.index}
+	return w.index, nil
+}
+
+func (w *world) DeleteDocument(_ context.Context, kind, name string) (bool, uint64, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, ok := w.documents[kind+"/"+name]
+	delete(w.documents, kind+"/"+name)
+	w.index++
+	return ok, w.index, nil
+}
+
+func (w *world) Document(kind, name string) (governance.Document, bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	d, ok := w.documents[kind+"/"+name]
+	return d, ok
+}
+
+func (w *world) Documents(kind string) (out []governance.Document) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for k, d := range w.documents {
+		if strings.HasPrefix(k, kind+"/") {
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+func (w *world) ParseMeasure(string) (Measure, error) {
+	if w.groups != nil {
+		return fakeMeasure{window: 15 * time.Minute, groups: w.groups}, nil
+	}
+	return fakeMeasure{window: 15 * time.Minute, value: func(time.Time) float64 {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return w.value
+	}}, nil
+}
+
+func (w *world) set(change func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	change()
+}
+
+func (w *world) leader() *Alerts {
+	return New(w, Options{
+		Sender: notify.NewSender(notify.Options{AllowPrivate: true}), Log: slog.New(slog.DiscardHandler),
+		Now:   func() time.Time { w.mu.Lock(); defer w.mu.Unlock(); return w.now },
+		Leads: func() error { return nil },
+	})
+}
+
+func (w *world) put(put func(*api.Request) (any, error), name, format string, args ...any) {
+	w.t.Helper()
+	_, err := put(&api.Request{Context: w.t.Context(), Name: name, Body: fmt.Appendf(nil, format, args...)})
+	require.NoError(w.t, err)
+}
+
+// settle sends until nothing is pending.
+func (w *world) settle(ctx context.Context, a *Alerts) {
+	w.t.Helper()
+	require.Eventually(w.t, func() bool {
+		a.sendPending(ctx)
+		return len(a.state("buys").Pending) == 0
+	}, 5*time.Second, time.Millisecond)
+}
+
+func (w *world) titles() (titles []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, r := range w.received {
+		_, title, _ := strings.Cut(r, " ")
+		titles = append(titles, title)
+	}
+	return titles
+}
+
+const (
+	fires    = "Alert: No purchases"
+	resolves = "Resolved: No purchases"
+)
+
+func TestAnAlertWaitsForItsTimeAndTellsEachChangeOnce(t *testing.T) {
+	w, server := newWorld(t)
+	a := w.leader()
+	w.put(a.PutChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
+	w.put(a.Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"for":"5m","channels":["team"]}`)
+	pass := func(minutes int, value float64) string {
+		for range minutes * 6 {
+			w.set(func() { w.now = w.now.Add(10 * time.Second); w.value = value })
+			a.CheckAll(t.Context())
+		}
+		w.settle(t.Context(), a)
+		return a.status(w.documents["alert/buys"]).State
+	}
+	require.Equal(t, "ok", pass(10, 3))
+	require.Equal(t, "pending", pass(3, 0))
+	require.Equal(t, "ok", pass(3, 3))
+	require.Equal(t, "pending", pass(4, 0))
+	require.Empty(t, w.titles())
+	require.Equal(t, "firing", pass(20, 0))
+	require.Equal(t, "firing", pass(3, 3)) // it may come back
+	require.Equal(t, "firing", pass(3, 0))
+	require.Equal(t, "firing", pass(20, math.NaN())) // no events, so nobody knows
+	require.Equal(t, []string{fires}, w.titles())
+	require.Equal(t, "ok", pass(20, 3))
+	require.Equal(t, []string{fires, resolves}, w.titles())
+}
+
+func TestAMutedAlertIsToldWhenItStillFiresAfterwards(t *testing.T) {
+	w, server := newWorld(t)
+	a := w.leader()
+	w.put(a.PutChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
+	mute := func(d time.Duration) {
+		w.put(a.Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":["team"],"muted_until":%q}`,
+			w.now.Add(d).Format(time.RFC3339))
+	}
+	pass := func(d time.Duration, value float64) {
+		w.set(func() { w.now = w.now.Add(d); w.value = value })
+		a.CheckAll(t.Context())
+		w.settle(t.Context(), a)
+	}
+	mute(time.Hour)
+	pass(time.Minute, 0)
+	pass(time.Minute, 3)
+	require.Empty(t, w.titles())
+	pass(time.Minute, 0)
+	require.Empty(t, w.titles())
+	pass(time.Hour, 0)
+	pass(time.Hour, 0)
+	require.Equal(t, []string{fires}, w.titles())
+	pass(time.Hour, 3)
+	require.Equal(t, []string{fires, resolves}, w.titles())
+}
+
+// Leaders end at any moment: before and after a change is stored, while a message is on its way, and when it has
+// arrived but nobody has noted that. Each change arrives, and a message that comes twice has the same ID.
+func TestNoChangeIsLostWhateverHappensToLeaders(t *testing.T) {
+	for seed := range uint64(10) {
+		random := rand.New(rand.NewPCG(seed, 1))
+		w, server := newWorld(t)
+		w.put(w.leader().PutChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
+		w.put(w.leader().Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":["team"]}`)
+		var want []string
+		for i := range 20 {
+			w.set(func() {
+				w.value = float64(i % 2)
+				w.failing = random.IntN(3) == 0
+			})
+			for range random.IntN(3) { // leaders that end too early
+				ctx, stop := context.WithCancel(t.Context())
+				a := w.leader()
+				a.CheckAll(ctx)
+				a.sendPending(ctx)
+				time.Sleep(time.Duration(random.IntN(1500)) * time.Microsecond)
+				stop()
+			}
+			w.set(func() { w.failing = false })
+			a := w.leader()
+			a.CheckAll(t.Context())
+			w.settle(t.Context(), a)
+			want = append(want, []string{fires, resolves}[i%2])
+		}
+		w.set(func() {})
+		slices.Sort(w.received)
+		distinct := slices.Compact(w.received)
+		count := map[string]int{}
+		for _, r := range distinct {
+			_, title, _ := strings.Cut(r, " ")
+			count[title]++
+		}
+		require.Equal(t, map[string]int{fires: len(want) / 2, resolves: len(want) / 2}, count, "seed %d", seed)
+	}
+}
+
+func TestGroupsThatChangeTogetherAreOneMessage(t *testing.T) {
+	w, server := newWorld(t)
+	broken := map[string]bool{}
+	w.groups = func(end time.Time) map[string]float64 {
+		values := map[string]float64{}
+		for _, name := range []string{"DE", "FR", "IT"} {
+			if !broken[name] || end.Before(w.now.Add(-time.Hour)) { // a group without events has no value
+				values[name] = 7
+			}
+		}
+		return values
+	}
+	w.put(w.leader().PutChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
+	w.put(w.leader().Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":["team"]}`)
+	pass := func(d time.Duration, change map[string]bool) []string {
+		w.received = nil
+		maps.Copy(broken, change)
+		a := w.leader() // each time another one
+		for range 2 {
+			w.set(func() { w.now = w.now.Add(d / 2) })
+			a.CheckAll(t.Context())
+			w.settle(t.Context(), a)
+		}
+		return w.titles()
+	}
+	require.Empty(t, pass(time.Minute, nil))
+	require.Equal(t, []string{"Alert: No purchases (DE, FR)"}, pass(time.Minute, map[string]bool{"DE": true, "FR": true}))
+	require.Empty(t, pass(20*time.Second, map[string]bool{"IT": true}), "others are collected for a minute")
+	require.Equal(t, []string{"Alert: No purchases (IT)"}, pass(2*time.Minute, map[string]bool{"FR": false}))
+	state := w.leader().state("buys")
+	require.Equal(t, "IT: The value is 0, below 1.\nFR: The value is 7, no longer below 1.\nStill firing: DE.", state.Changes[0].Text)
+	require.Equal(t, []string{"Resolved: No purchases (DE, IT)"}, pass(4*time.Minute, map[string]bool{"DE": false, "IT": false}))
+	require.False(t, w.leader().state("buys").Firing)
+
+	require.Len(t, pass(4*time.Minute, map[string]bool{"DE": true}), 1)
+	w.groups = nil // the query is changed to one without groups
+	require.Equal(t, []string{"Resolved: No purchases"}, pass(4*time.Minute, nil))
+}
+
+func TestAPreviewFindsTheIncidentsOfTheMonth(t *testing.T) {
+	w, _ := newWorld(t)
+	a := w.leader()
+	outage := monday.AddDate(0, 0, -10)
+	store := previewStore{w, fakeMeasure{window: time.Hour, value: func(end time.Time) float64 {
+		if end.After(outage) && !end.After(outage.Add(3*time.Hour)) {
+			return 0
+		}
+		return 100
+	}}}
+	a.store = store
+	for _, condition := range []string{`{"type":"below","value":1}`, `{"type":"fall","value":0.5}`, `{"type":"unusual"}`} {
+		v, err := a.Preview(&api.Request{
+			Context: t.Context(), Reading: t.Context(), Now: monday.Add(10 * time.Minute),
+			Body: fmt.Appendf(nil, `{"title":"t","query":"q","condition":%s,"for":"1h"}`, condition),
+		})
+		require.NoError(t, err)
+		p := v.(Preview)
+		require.Len(t, p.Fired, 1, condition)
+		require.Equal(t, outage.Add(2*time.Hour), p.Fired[0].From, condition)
+		require.Equal(t, outage.Add(5*time.Hour), *p.Fired[0].To, condition)
+		require.Equal(t, 30*24, p.Checked, condition)
+	}
+}
+
+type previewStore struct {
+	*world
+	measure Measure
+}
+
+func (s previewStore) ParseMeasure(string) (Measure, error) { return s.measure, nil }
+
+func TestDeletingAnAlertThatFiresClosesItsIncident(t *testing.T) {
+	w, _ := newWorld(t)
+	actions := make(chan string, 10)
+	pagerDuty := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var event struct {
+			Action string `json:"event_action"`
+			Key    string `json:"dedup_key"`
+		}
+		_ = json.NewDecoder(r.Body).Decode(&event)
+		actions <- event.Action + " " + event.Key
+	}))
+	defer pagerDuty.Close()
+	a := w.leader()
+	w.put(a.PutChannel, "oncall", `{"type":"pagerduty","secret":"key","url":%q}`, pagerDuty.URL)
+	w.put(a.Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":["oncall"]}`)
+	w.set(func() { w.value = 0 })
+	a.CheckAll(t.Context())
+	w.settle(t.Context(), a)
+	require.Equal(t, "trigger spoor-buys", <-actions)
+	_, err := a.Delete(&api.Request{Context: t.Context(), Name: "buys"})
+	require.NoError(t, err)
+	require.Equal(t, "resolve spoor-buys", <-actions)
+
+	_, err = a.Put(&api.Request{Context: t.Context(), Name: "buys", Body: []byte(`{"title":"x","query":"q","condition":{"type":"below"},"channels":[]}`)})
+	require.ErrorContains(t, err, "needs a value")
+}
+
+func TestAPanicEndsOneCheckOnly(t *testing.T) {
+	w, _ := newWorld(t)
+	a := w.leader()
+	w.put(a.Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":[]}`)
+	w.groups = func(time.Time) map[string]float64 { panic("a bug") }
+	a.CheckAll(t.Context())
+	require.Contains(t, a.status(w.documents["alert/buys"]).Error, "internal error")
+	w.groups = nil
+	w.set(func() { w.now = w.now.Add(maxInterval) })
+	a.CheckAll(t.Context())
+	require.Equal(t, "ok", a.status(w.documents["alert/buys"]).State)
+}

@@ -1,0 +1,465 @@
+package flags
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/growthbook/growthbook-golang"
+
+	"spoor/engine/event"
+	"spoor/engine/person"
+	"spoor/engine/query"
+	"spoor/engine/query/parser"
+	"spoor/segment/batch"
+	"spoor/server/ingestion/governance"
+)
+
+// Store stores documents.
+type Store interface {
+	PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (index uint64, err error)
+	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
+	Document(kind, name string) (governance.Document, bool)
+	Documents(kind string) []governance.Document
+	DocumentsIndex() uint64 // log entry that changed a document last
+}
+
+// Persons knows the people for whom flags are evaluated.
+type Persons interface {
+	// KnowsID reports whether an ID is known as a userId, and whether as an anonymousId.
+	KnowsID(id string) (asUser, asAnonymous bool)
+	// FindPerson returns what is stored about the person with these IDs, one of which may be "": the traits at some paths.
+	FindPerson(userID, anonymousID string, paths []string) (Person, bool)
+	// Assign stores the variants of experiments that a person does not have yet. It returns the error of a node that does
+	// not lead if this one doesn't.
+	Assign(ctx context.Context, userID, anonymousID string, variants map[string]string) error
+	// MembersOf returns the people in a cohort.
+	MembersOf(ctx context.Context, cohort *parser.InCohort) (*query.Cohort, error)
+}
+
+// Person is somebody who is known to the store.
+type Person struct {
+	Number uint32 // see engine.Identity
+	// FirstID is the first anonymousId of the person, or else the userId. It stays the same when somebody signs up, or signs
+	// in on another device.
+	FirstID string
+	Traits  []event.Leaf
+}
+
+// Subject is who flags are evaluated for.
+type Subject struct {
+	UserID, AnonymousID string // at least one, unless nothing is known about the person
+	// Attributes are what the app knows. They count before the traits that are stored.
+	Attributes map[string]any
+	// MayKeep is false if nothing may be stored about the person. Then experiments depend on the ID only.
+	MayKeep bool
+	Source  string // stored with the events about experiments
+}
+
+func (s *Subject) isNobody() bool { return s.UserID == "" && s.AnonymousID == "" }
+
+// Reason says why a flag has its value, in the words of OpenFeature.
+type Reason string
+
+// Reasons.
+const (
+	Static    Reason = "STATIC"          // everybody has this value
+	Targeting Reason = "TARGETING_MATCH" // because of a rule, or since no rule applies
+	Split     Reason = "SPLIT"           // an experiment has divided people
+	Disabled  Reason = "DISABLED"
+)
+
+// Result is the value of a flag for somebody.
+type Result struct {
+	Flag       string
+	Variant    string
+	Value      jsontext.Value
+	Reason     Reason
+	Experiment string // "" if the flag does not divide people in an experiment
+	OnUse      bool   // the app records who sees the variant
+	Rule       int    // number of the rule that applies, from 1; 0 for none
+}
+
+// Options are the settings of Flags.
+type Options struct {
+	Now func() time.Time
+	Log *slog.Logger
+	// Expose stores events that say who is in an experiment. Those with an ID that is stored already count once.
+	Expose func(ctx context.Context, who *Subject, exposures []Exposure) error
+	Leads  func() error // nil while this node decides on writes
+	// Queries computes plans of experiments.
+	Queries Queries
+	// FiresSince reports whether an alert fires, and has begun to after a time.
+	FiresSince func(alert string, after time.Time) bool
+}
+
+// Flags evaluates flags.
+type Flags struct {
+	store   Store
+	persons Persons
+	Options
+
+	current   atomic.Pointer[rules]
+	checked   atomic.Uint64 // DocumentsIndex when current was up to date
+	compiling sync.Mutex
+
+	cohorts cohorts
+	exposed exposed
+	changes changes
+	writing sync.Mutex // held from reading a flag until its next version is stored
+}
+
+// New returns the flags of a store.
+func New(store Store, persons Persons, options Options) *Flags {
+	return &Flags{store: store, persons: persons, Options: options}
+}
+
+// rules returns the flags as they are now.
+func (f *Flags) rules() (*rules, error) {
+	now := f.Now()
+	index := f.store.DocumentsIndex()
+	if r := f.current.Load(); r != nil && f.checked.Load() == index && now.Before(r.until) {
+		return r, nil
+	}
+	f.compiling.Lock()
+	defer f.compiling.Unlock()
+	index = f.store.DocumentsIndex()
+	documents := f.store.Documents(DocumentKind)
+	r := f.current.Load()
+	if r == nil || !now.Before(r.until) || !r.isFrom(documents) {
+		next, err := compile(documents, now, f.Log)
+		if err != nil {
+			return nil, err
+		}
+		f.current.Store(next)
+		r = next
+	}
+	f.checked.Store(index)
+	return r, nil
+}
+
+// isFrom reports whether these are the flags of the rules.
+func (r *rules) isFrom(documents []governance.Document) bool {
+	last := uint64(0)
+	for _, d := range documents {
+		last = max(last, d.Index)
+	}
+	return last == r.index && len(documents) == len(r.flags)
+}
+
+// ErrNotFound says that there is no such flag.
+var ErrNotFound = errors.New("unknown flag")
+
+// Evaluate returns the values of flags, by default of all. When it returns, the person is in the experiments that it says.
+// isUse says that the app is about to show the result, and does not just fetch it.
+func (f *Flags) Evaluate(ctx context.Context, who *Subject, isUse bool, names ...string) ([]Result, error) {
+	r, err := f.rules()
+	if err != nil {
+		return nil, err
+	}
+	if names == nil {
+		names = r.names
+	}
+	for _, name := range names {
+		if r.flags[name] == nil {
+			return nil, fmt.Errorf("%w %q", ErrNotFound, name)
+		}
+	}
+	e := &evaluation{f: f, rules: r, who: who, names: r.withRequired(names)}
+	if err := e.run(ctx); err != nil {
+		return nil, err
+	}
+	mayStore := who.MayKeep && !who.isNobody()
+	if mayStore && (len(e.fresh) > 0 || e.isNewUser()) {
+		if err := e.assign(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if mayStore {
+		if err := f.expose(ctx, e, len(names), isUse); err != nil {
+			return nil, fmt.Errorf("record who is in an experiment: %w", err)
+		}
+	}
+	return e.results[:len(names)], nil
+}
+
+// Existing returns the names that flags have.
+func (f *Flags) Existing(names []string) ([]string, error) {
+	r, err := f.rules()
+	if err != nil {
+		return nil, err
+	}
+	isUnknown := func(name string) bool { return r.flags[name] == nil }
+	return slices.DeleteFunc(slices.Clone(names), isUnknown), nil
+}
+
+// Payload returns the flags that an SDK of GrowthBook can evaluate by itself, as the response of its features endpoint.
+func (f *Flags) Payload() ([]byte, error) {
+	r, err := f.rules()
+	if err != nil {
+		return nil, err
+	}
+	return r.payload, nil
+}
+
+// Static returns all flags, without a value if it depends on the person.
+func (f *Flags) Static() ([]Result, error) {
+	r, err := f.rules()
+	if err != nil {
+		return nil, err
+	}
+	all := make([]Result, 0, len(r.names))
+	for _, name := range r.names {
+		result := r.flags[name].result(r.client.EvalFeature(context.Background(), name))
+		if !r.flags[name].onlyOne {
+			result = Result{Flag: name}
+		}
+		all = append(all, result)
+	}
+	return all, nil
+}
+
+// evaluation computes the values of flags for one person.
+type evaluation struct {
+	f     *Flags
+	rules *rules
+	who   *Subject
+	names []string // those that were asked for, then those that they require
+
+	id      string            // Person.FirstID, or that of a new person
+	has     map[string]string // variants by experiment that the person has
+	results []Result
+	fresh   map[string]string // variants by experiment that the person would get, and does not have yet
+}
+
+// isNewUser reports whether a visitor with variants has just become a user, who must have them on other devices, too.
+func (e *evaluation) isNewUser() bool {
+	if e.who.UserID == "" || e.who.AnonymousID == "" || len(e.has) == 0 {
+		return false
+	}
+	asUser, _ := e.f.persons.KnowsID(e.who.UserID)
+	return !asUser
+}
+
+// assign stores the fresh variants, and takes those that another evaluation has stored first.
+func (e *evaluation) assign(ctx context.Context) error {
+	if err := e.f.persons.Assign(ctx, e.who.UserID, e.who.AnonymousID, e.fresh); err != nil {
+		return fmt.Errorf("keep the variants of experiments: %w", err)
+	}
+	if err := e.run(ctx); err != nil || len(e.fresh) == 0 {
+		return err
+	}
+	// There is no room for another trait. Nobody would keep a variant, so they are not in the experiment.
+	e.f.Log.Warn("a person could not be assigned to experiments, because there are too many traits", "experiments", len(e.fresh))
+	for i := range e.results {
+		if _, isFresh := e.fresh[e.results[i].Experiment]; isFresh {
+			e.results[i] = e.rules.flags[e.results[i].Flag].defaultResult()
+		}
+	}
+	return nil
+}
+
+func (e *evaluation) run(ctx context.Context) error {
+	r := e.rules
+	attributes, err := e.attributes(ctx)
+	if err != nil {
+		return err
+	}
+	client, err := r.client.WithAttributes(attributes)
+	if err == nil && len(e.has) > 0 {
+		client, err = client.WithForcedVariations(r.forced(e.names, e.has))
+	}
+	if err != nil {
+		return fmt.Errorf("use the attributes of a person: %w", err)
+	}
+	e.results = make([]Result, 0, len(e.names))
+	e.fresh = nil
+	for _, name := range e.names {
+		result := r.flags[name].result(client.EvalFeature(ctx, name))
+		e.results = append(e.results, result)
+		if _, isAssigned := e.has[result.Experiment]; result.Experiment != "" && !isAssigned && r.keeps(&result) {
+			if e.fresh == nil {
+				e.fresh = map[string]string{}
+			}
+			e.fresh[result.Experiment] = result.Variant
+		}
+	}
+	return nil
+}
+
+// attributes returns what is known about the person, and sets id and has.
+func (e *evaluation) attributes(ctx context.Context) (attributes map[string]any, err error) {
+	who := e.who
+	attributes = maps.Clone(who.Attributes)
+	if attributes == nil {
+		attributes = map[string]any{}
+	}
+	e.id = cmp.Or(who.AnonymousID, who.UserID)
+	e.has = map[string]string{}
+	if !who.isNobody() {
+		paths, experiments := e.rules.paths(e.names)
+		known, isKnown := e.f.persons.FindPerson(who.UserID, who.AnonymousID, paths)
+		if isKnown {
+			e.id = known.FirstID
+		}
+		for i := range known.Traits {
+			trait := &known.Traits[i]
+			if experiment, isAssignment := experiments[trait.Path]; isAssignment {
+				e.has[experiment] = string(trait.Text)
+			} else {
+				nested(attributes, trait.Path, valueOf(trait))
+			}
+		}
+		if isKnown && len(e.rules.cohorts) > 0 {
+			if attributes[cohortsAttribute], err = e.f.cohorts.of(ctx, e.f, e.rules.cohorts, known.Number); err != nil {
+				return nil, err
+			}
+		}
+	}
+	id := cmp.Or(who.UserID, who.AnonymousID)
+	for name, value := range map[string]string{"userId": who.UserID, "anonymousId": who.AnonymousID, "id": id, personAttribute: e.id} {
+		delete(attributes, name)
+		if value != "" {
+			attributes[name] = value
+		}
+	}
+	return attributes, nil
+}
+
+// withRequired appends the flags that others require.
+func (r *rules) withRequired(names []string) []string {
+	all := names[:len(names):len(names)]
+	for i := 0; i < len(all); i++ {
+		for _, needed := range r.flags[all[i]].Requires {
+			if r.flags[needed.Flag] != nil && !slices.Contains(all, needed.Flag) {
+				all = append(all, needed.Flag)
+			}
+		}
+	}
+	return all
+}
+
+// paths returns the paths of the traits that flags need, and the experiments whose assignments are among them.
+func (r *rules) paths(names []string) (paths []string, experiments map[string]string) {
+	paths = r.attributes[:len(r.attributes):len(r.attributes)]
+	for _, name := range names {
+		for _, rule := range r.flags[name].rules {
+			if !rule.keeps() {
+				continue
+			}
+			if experiments == nil {
+				experiments = map[string]string{}
+			}
+			experiment := r.flags[name].experiment(rule)
+			path := AssignmentPath(experiment)
+			experiments[path] = experiment
+			paths = append(paths, path)
+		}
+	}
+	return paths, experiments
+}
+
+// AssignmentPath is the path of the trait that holds the variant of an experiment that a person keeps.
+func AssignmentPath(experiment string) string {
+	return batch.JoinPath("", person.AssignmentPrefix+experiment)
+}
+
+// forced returns the numbers of the variants that a person has.
+func (r *rules) forced(names []string, has map[string]string) growthbook.ForcedVariationsMap {
+	forced := growthbook.ForcedVariationsMap{}
+	for _, name := range names {
+		c := r.flags[name]
+		for _, rule := range c.rules {
+			if !rule.keeps() {
+				continue
+			}
+			experiment := c.experiment(rule)
+			for i, share := range rule.Split {
+				if share.Variant == has[experiment] {
+					forced[experiment] = i
+				}
+			}
+		}
+	}
+	return forced
+}
+
+func (r *rules) keeps(result *Result) bool {
+	c := r.flags[result.Flag]
+	for _, rule := range c.rules {
+		if rule.IsExperiment() && c.experiment(rule) == result.Experiment {
+			return rule.keeps()
+		}
+	}
+	return false
+}
+
+func (c *compiled) defaultResult() Result {
+	standard := c.variants[c.standard]
+	result := Result{Flag: c.Name, Variant: standard.Name, Value: standard.Value, Reason: Targeting}
+	switch {
+	case c.Disabled:
+		result.Reason = Disabled
+	case c.onlyOne:
+		result.Reason = Static
+	}
+	return result
+}
+
+// result translates what GrowthBook's evaluation returns.
+func (c *compiled) result(found *growthbook.FeatureResult) Result {
+	result := c.defaultResult()
+	rule := c.rules[found.RuleId]
+	if rule == nil {
+		return result
+	}
+	for i := range c.Rules {
+		if rule == &c.Rules[i] {
+			result.Rule = i + 1
+		}
+	}
+	switch {
+	case !rule.IsExperiment():
+		v := c.variants[c.variant(rule.Variant, 0)]
+		result.Variant, result.Value = v.Name, v.Value
+		if rule.percentShown() {
+			result.Reason = Split
+		}
+	default:
+		v := c.variants[max(c.variant(found.ExperimentResult.Key, 0), 0)]
+		result.Variant, result.Value = v.Name, v.Value
+		result.Reason = Split
+		result.Experiment = c.experiment(rule)
+		result.OnUse = rule.OnUse
+	}
+	return result
+}
+
+// percentShown reports whether a rollout divides people.
+func (r *Rule) percentShown() bool { return r.Percent != nil && *r.Percent < 100 || len(r.Steps) > 0 }
+
+// valueOf returns a trait as a value of JSON.
+func valueOf(l *event.Leaf) any {
+	switch l.Kind {
+	case batch.KindString:
+		return string(l.Text)
+	case batch.KindNumber:
+		return l.Num
+	case batch.KindInt:
+		return float64(l.Int)
+	case batch.KindBool:
+		return l.Bool
+	}
+	var value any
+	_ = json.Unmarshal(l.Text, &value) // arrays, null and long numbers are stored as valid JSON
+	return value
+}

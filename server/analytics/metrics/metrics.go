@@ -1,0 +1,255 @@
+// Package metrics keeps metrics: queries with a name whose latest values other systems can read, such as page views per
+// minute or the conversion rate of the checkout.
+//
+// A value is not counted on the side. It is what the query returns over the events of its window at that moment, so late,
+// duplicate, merged and deleted events are in it as they are in every other result, on every node, and a new metric has
+// its history at once. Metrics are documents in the log.
+package metrics
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"spoor/engine/query"
+	"spoor/engine/query/parser"
+	"spoor/server/core/api"
+	"spoor/server/ingestion/governance"
+)
+
+// DocumentKind is the kind of the documents that hold metrics.
+const DocumentKind = "metric"
+
+// Limits of metrics.
+const (
+	MaxMetrics    = 200
+	MaxTitleBytes = 200
+	MaxQueryBytes = 16 << 10
+	MaxGroups     = 100
+	MinWindow     = 10 * time.Second
+	MaxLateness   = 7 * 24 * time.Hour
+	MaxWindows    = 500
+
+	defaultLateness = time.Minute
+	defaultWindows  = 60
+)
+
+// Store keeps documents and runs queries.
+type Store interface {
+	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
+	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
+	Document(kind, name string) (governance.Document, bool)
+	Documents(kind string) []governance.Document
+	ParseQuery(text string) (*parser.Query, error)
+	// RunTogether runs queries on the events of the same moment.
+	RunTogether(ctx context.Context, queries []*parser.Query) []query.Outcome
+}
+
+// Metric is a query with a name.
+type Metric struct {
+	Name  string `json:"name,omitzero"`  // from the path; not in the document
+	Index uint64 `json:"index,omitzero"` // log index of its last change; not in the document
+	Title string `json:"title,omitzero"`
+	// Query is a trend with one series, a funnel or sessions, with `every`, which is the window. Its time range does not
+	// matter.
+	Query string `json:"query"`
+	// Lateness is how long a window waits for events after its end until it is final: "1m" by default.
+	Lateness string `json:"lateness,omitzero"`
+
+	// Warnings are those of the query, such as names that no event has. Only Put returns them; not in the document.
+	Warnings []string `json:"warnings,omitzero"`
+
+	query *parser.Query
+	// reach is for how long after the end of a window people can still do what it counts, such as the last step of a funnel.
+	reach time.Duration
+	// settles is how long after its end a window is final: the reach and the lateness.
+	settles time.Duration
+}
+
+// Metrics handles requests, and streams values to clients.
+type Metrics struct {
+	store Store
+	live  live
+}
+
+// New returns the metrics of a store.
+func New(store Store) *Metrics {
+	return &Metrics{store: store, live: live{metrics: map[string]*liveMetric{}, texts: map[uint64][][]byte{}}}
+}
+
+func (m *Metrics) read(d governance.Document) (*Metric, error) {
+	var metric Metric
+	err := json.Unmarshal(d.Value, &metric)
+	if err == nil {
+		err = m.prepare(&metric)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("metric %q cannot be used any more, save it again: %w", d.Name, err)
+	}
+	metric.Name = d.Name
+	metric.Index = d.Index
+	return &metric, nil
+}
+
+// all returns the metrics that can be used, sorted by name.
+func (m *Metrics) all() []*Metric {
+	var all []*Metric
+	for _, d := range m.store.Documents(DocumentKind) {
+		if metric, err := m.read(d); err == nil {
+			all = append(all, metric)
+		}
+	}
+	return all
+}
+
+// prepare parses the parts of a metric that are text.
+func (m *Metrics) prepare(metric *Metric) (err error) {
+	metric.settles = defaultLateness
+	if metric.Lateness != "" {
+		metric.settles, err = time.ParseDuration(metric.Lateness)
+		if err != nil || metric.settles < 0 || metric.settles > MaxLateness {
+			return invalid("lateness must be a duration such as 1m, and at most %d hours", int(MaxLateness.Hours()))
+		}
+	}
+	q, err := m.store.ParseQuery(metric.Query)
+	if err != nil {
+		return err
+	}
+	switch {
+	case q.Kind != parser.KindTrend && q.Kind != parser.KindFunnel && q.Kind != parser.KindSessions:
+		return invalid("a metric is a trend, a funnel or sessions, not a %s query", q.Kind)
+	case q.Kind == parser.KindTrend && len(q.Trend.Series) != 1:
+		return invalid("a metric has one value; this trend has %d", len(q.Trend.Series))
+	case q.Every.IsZero():
+		return invalid("the query needs the length of a window; add every 1m")
+	case q.Every.Duration() != 0 && q.Every.Duration() < MinWindow.Microseconds():
+		return invalid("a window must last at least %d seconds", int(MinWindow.Seconds()))
+	case q.Comparison != nil:
+		return invalid("a metric cannot have compare")
+	case isCumulative(q):
+		return invalid("a metric cannot have cumulative: its values would depend on where the first window begins; use rolling 30d")
+	case len(q.By) > 0 && q.Limit > MaxGroups:
+		return invalid("a metric can have up to %d groups; write limit %d", MaxGroups, MaxGroups)
+	}
+	switch {
+	case q.Kind == parser.KindFunnel: // whoever enters it at the end of a window still has time
+		metric.reach = time.Duration(q.Funnel.Within) * time.Microsecond
+	case q.Kind == parser.KindSessions && dependsOnEvents(q.Sessions):
+		metric.reach = time.Duration(q.Sessions.Gap) * time.Microsecond
+	}
+	metric.settles += metric.reach
+	metric.query = q
+	return nil
+}
+
+// dependsOnEvents reports whether later events of a session decide if it counts. Longer sessions revise a window.
+func dependsOnEvents(s *parser.Sessions) bool { return s.Goal != nil || len(s.With)+len(s.Without) > 0 }
+
+func isCumulative(q *parser.Query) bool {
+	return q.Kind == parser.KindTrend &&
+		slices.ContainsFunc(q.Trend.Series[0].Measures, func(m parser.Measure) bool { return m.Window.Cumulative })
+}
+
+func invalid(format string, args ...any) error {
+	return api.Fail(http.StatusBadRequest, "bad_metric", format, args...)
+}
+
+// List returns all metrics, sorted by name.
+func (m *Metrics) List(*api.Request) (any, error) {
+	list := []Metric{}
+	for _, d := range m.store.Documents(DocumentKind) {
+		var metric Metric
+		if json.Unmarshal(d.Value, &metric) == nil {
+			metric.Name = d.Name
+			metric.Index = d.Index
+			list = append(list, metric)
+		}
+	}
+	return map[string][]Metric{"metrics": list}, nil
+}
+
+// WithWindows is a metric with its latest values.
+type WithWindows struct {
+	Metric
+	Windows []Window `json:"windows"` // oldest first; the last one is open
+}
+
+// Get returns a metric with as many windows as the URL parameter windows says.
+func (m *Metrics) Get(c *api.Request) (any, error) {
+	d, ok := m.store.Document(DocumentKind, c.Name)
+	if !ok {
+		return nil, unknown(c.Name)
+	}
+	windows := defaultWindows
+	if text := c.Arg("windows"); text != "" {
+		var err error
+		if windows, err = strconv.Atoi(text); err != nil || windows < 1 || windows > MaxWindows {
+			return nil, api.Fail(http.StatusBadRequest, "bad_argument", "windows must be a number from 1 to %d", MaxWindows)
+		}
+	}
+	metric, err := m.read(d)
+	if err != nil {
+		return nil, err
+	}
+	history, err := m.history(c.Reading, metric, windows, c.Now, nil)
+	if err != nil {
+		return nil, err
+	}
+	return WithWindows{*metric, history}, nil
+}
+
+func unknown(name string) error {
+	return api.Fail(http.StatusNotFound, "not_found", "unknown metric %.100q; GET /api/metrics lists them", name)
+}
+
+// goodName is what Prometheus accepts as the name of a metric, without upper case and colons.
+var goodName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,99}$`)
+
+// Put creates or replaces a metric.
+func (m *Metrics) Put(c *api.Request) (any, error) {
+	var metric Metric
+	if err := json.Unmarshal(c.Body, &metric, json.RejectUnknownMembers(true)); err != nil {
+		return nil, invalid(`the body must be a metric, for example {"query":"trend count of purchase every 1m"}: %.200s`, err)
+	}
+	metric.Name, metric.Index, metric.Warnings = "", 0, nil
+	if !goodName.MatchString(c.Name) {
+		return nil, invalid("the name of a metric has lower-case letters, digits and underscores, such as orders_per_minute")
+	}
+	if !api.IsLine(metric.Title, 0, MaxTitleBytes) {
+		return nil, invalid("the title can have up to %d bytes of UTF-8 without control characters", MaxTitleBytes)
+	}
+	if len(metric.Query) > MaxQueryBytes {
+		return nil, invalid("the query has %d bytes, the limit is %d", len(metric.Query), MaxQueryBytes)
+	}
+	if err := m.prepare(&metric); err != nil {
+		return nil, err
+	}
+	if _, exists := m.store.Document(DocumentKind, c.Name); !exists && len(m.store.Documents(DocumentKind)) >= MaxMetrics {
+		return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are already %d metrics; delete some", MaxMetrics)
+	}
+	value, err := json.Marshal(metric)
+	if err != nil {
+		return nil, err
+	}
+	if c.Index, err = m.store.PutDocument(c.Context, DocumentKind, c.Name, value); err != nil {
+		return nil, err
+	}
+	metric.Name = c.Name
+	metric.Index = c.Index
+	metric.Warnings = m.warnings(c.Context, &metric, c.Now)
+	return metric, nil
+}
+
+// Delete deletes a metric. No event is deleted, so it can be created again with its history.
+func (m *Metrics) Delete(c *api.Request) (any, error) {
+	if err := c.Delete(m.store, DocumentKind, unknown(c.Name)); err != nil {
+		return nil, err
+	}
+	return map[string]bool{"deleted": true}, nil
+}

@@ -1,0 +1,81 @@
+package segment
+
+import (
+	"strings"
+
+	"spoor/engine/event"
+	"spoor/server/ingestion/compat"
+)
+
+// pixel stores an event from the query of an image URL, like RudderStack: each parameter is a
+// member of the message, and dots in its name refer to members of properties and context.
+func pixel(x *compat.Exchange, kind string) error {
+	source, err := x.Host.Admit(x.Ctx, x.Ctx.QueryArgs().Peek("writeKey"))
+	if err != nil {
+		return err
+	}
+	b := compat.NewBatch(x.Host, vendor)
+	defer b.Release()
+	index, err := b.Begin()
+	if err != nil {
+		return err
+	}
+	var properties, about compat.Fields
+	head := compat.Head{}
+	for key, value := range x.Ctx.QueryArgs().All() {
+		name := string(event.ValidText(key))
+		value = event.ValidText(value)
+		switch name {
+		case "messageId":
+			head.ID = value
+		case "userId":
+			head.UserID = value
+		case "anonymousId":
+			head.AnonymousID = value
+		case "event":
+			head.Name = value
+		case "timestamp", "originalTimestamp":
+			head.Time = compat.EventTime(compat.Quote(nil, value))
+		case "name", "category":
+			if kind == "page" {
+				setPath(&properties, name, value)
+			}
+		default:
+			if path, ok := strings.CutPrefix(name, "properties."); ok {
+				setPath(&properties, path, value)
+			} else if path, ok := strings.CutPrefix(name, "context."); ok {
+				setPath(&about, path, value)
+			}
+		}
+	}
+	if kind == "page" {
+		head.Name = []byte(pageEvent)
+	}
+	if err := b.Event(index, &head, &properties, &about); err != nil {
+		return err
+	}
+	if err := x.Host.Store(x.Ctx, b, source); err != nil {
+		return err
+	}
+	return x.Pixel()
+}
+
+// setPath sets a string in nested objects. The first value of a name wins.
+func setPath(f *compat.Fields, path string, value []byte) {
+	parts := strings.Split(path, ".")
+	if len(parts) > maxPathParts {
+		return
+	}
+	for _, part := range parts[:len(parts)-1] {
+		if f.HasValue(part) {
+			return
+		}
+		f = f.In(part)
+	}
+	if name := parts[len(parts)-1]; !f.Has(name) {
+		f.SetText(name, value)
+	}
+}
+
+// maxPathParts limits the nesting.
+const maxPathParts = 8

@@ -1,0 +1,154 @@
+package governance
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+
+	"spoor/engine/deadletter"
+	"spoor/engine/schema"
+	"spoor/server/ingestion/governance/enrich"
+	"spoor/server/ingestion/governance/redact"
+)
+
+// Kinds and names of documents other than schemas.
+const (
+	policyKind = "policy"
+	policyName = "current"
+	secretKind = "secret"
+	secretName = "redact"
+)
+
+// Policy holds an operator's decisions for all events. Omitted members have defaults.
+type Policy struct {
+	// UnknownEvents is the mode for events without a schema.
+	UnknownEvents schema.Mode `json:"unknownEvents"`
+	Redact        Redact      `json:"redact"`
+	// Enrich selects what to add to events. The country also needs a database.
+	Enrich  enrich.Settings `json:"enrich"`
+	Consent ConsentPolicy   `json:"consent"`
+	// Letters limits the dead letters.
+	Letters DeadLetterPolicy `json:"letters"`
+}
+
+// DeadLetterPolicy says how long dead letters are kept. The oldest are deleted first.
+type DeadLetterPolicy struct {
+	MaxBytes int64 `json:"maxBytes"` // total size, in memory and on disk
+	MaxDays  int   `json:"maxDays"`
+}
+
+// Redact says which personal data to find and what to do with it.
+type Redact struct {
+	// Scope is "enforced" for the properties of events whose schema is enforced, "all" for every
+	// value of every event, or "off".
+	Scope string `json:"scope"`
+	// IP applies to context.ip and similar fields of all events: "truncate" to /24 or /48, "drop"
+	// or "keep".
+	IP string `json:"ip"`
+	// Actions by class of personal data: "mask", "hash", "drop", "reject" or "off".
+	Email Action `json:"email"`
+	Phone Action `json:"phone"`
+	Card  Action `json:"card"`
+	IBAN  Action `json:"iban"`
+	JWT   Action `json:"jwt"`
+	Keys  Action `json:"keys"` // fields whose names suggest personal data
+}
+
+// Action is what to do with personal data.
+type Action string
+
+// Actions.
+const (
+	actOff    Action = "off"
+	actMask   Action = "mask"   // replace the text with its class
+	actHash   Action = "hash"   // replace it with its class and a keyed hash, which is the same for equal texts
+	actDrop   Action = "drop"   // remove the field
+	actReject Action = "reject" // the event becomes a dead letter, with the text masked
+)
+
+// Scopes, and actions for IP addresses.
+const (
+	scopeEnforced = "enforced"
+	scopeAll      = "all"
+	scopeOff      = "off"
+	ipTruncate    = "truncate"
+	ipDrop        = "drop"
+	ipKeep        = "keep"
+)
+
+// DefaultPolicy returns the policy of a store without one.
+func DefaultPolicy() Policy {
+	return Policy{
+		UnknownEvents: schema.Off,
+		Enrich:        enrich.Settings{UserAgent: true, Campaign: true, Country: true},
+		Consent:       ConsentPolicy{Unknown: consentDeny, Action: consentDrop},
+		Letters:       DeadLetterPolicy{MaxBytes: 128 << 20, MaxDays: 30},
+		Redact: Redact{
+			Scope: scopeEnforced, IP: ipTruncate,
+			Email: actMask, Phone: actMask, Card: actMask, IBAN: actMask, JWT: actMask, Keys: actMask,
+		},
+	}
+}
+
+// ReadPolicy parses a policy. Omitted members get their default; unknown ones are an error.
+func ReadPolicy(text []byte) (Policy, error) {
+	p := DefaultPolicy()
+	if err := json.Unmarshal(text, &p, json.RejectUnknownMembers(true)); err != nil {
+		return p, fmt.Errorf("invalid policy: %.200s", strings.TrimPrefix(err.Error(), "json: "))
+	}
+	return p, p.check()
+}
+
+// Limits of a DeadLetterPolicy.
+const (
+	minLetterBytes = 1 << 20
+	maxLetterDays  = 3650
+)
+
+func (p *Policy) check() error {
+	if l := &p.Letters; l.MaxBytes < minLetterBytes || l.MaxBytes > deadletter.MaxBytes || l.MaxDays < 1 ||
+		l.MaxDays > maxLetterDays {
+		return fmt.Errorf("letters.maxBytes must be %d to %d, letters.maxDays 1 to %d", minLetterBytes,
+			deadletter.MaxBytes, maxLetterDays)
+	}
+	if err := p.Consent.check(); err != nil {
+		return err
+	}
+	type choice struct {
+		name, value string
+		of          []string
+	}
+	modes := []string{string(schema.Off), string(schema.Observe), string(schema.Enforce)}
+	checks := []choice{
+		{"unknownEvents", string(p.UnknownEvents), modes},
+		{"consent.unknown", p.Consent.Unknown, []string{consentDeny, consentAllow}},
+		{"consent.action", p.Consent.Action, []string{consentDrop, consentStrip}},
+		{"redact.scope", p.Redact.Scope, []string{scopeEnforced, scopeAll, scopeOff}},
+		{"redact.ip", p.Redact.IP, []string{ipTruncate, ipDrop, ipKeep}},
+	}
+	actions := p.Redact.actions()
+	for c, a := range actions {
+		checks = append(checks, choice{
+			"redact." + redact.Class(c).String(), string(a),
+			[]string{string(actOff), string(actMask), string(actHash), string(actDrop), string(actReject)},
+		})
+	}
+	for _, c := range checks {
+		found := false
+		for _, v := range c.of {
+			found = found || v == c.value
+		}
+		if !found {
+			return fmt.Errorf("invalid %s %.50q; use one of %q", c.name, c.value, c.of)
+		}
+	}
+	return nil
+}
+
+func (r *Redact) actions() [redact.NumClasses]Action {
+	return [...]Action{
+		redact.Email: r.Email, redact.Phone: r.Phone, redact.Card: r.Card, redact.IBAN: r.IBAN,
+		redact.JWT: r.JWT, redact.Name: r.Keys,
+	}
+}

@@ -1,0 +1,103 @@
+package importer
+
+import (
+	"errors"
+
+	"spoor/server/ingestion/compat"
+)
+
+// errTotals explains why the export in Plausible's settings cannot be imported.
+var errTotals = errors.New("this Plausible export has totals for each day, not events. On your own Plausible server, " +
+	"export the table events_v2 from ClickHouse as JSON, CSV or Parquet")
+
+// readPlausible adds a row of the table events_v2 of a Plausible server.
+func readPlausible(b *compat.Batch, record []byte) error {
+	index, e, err := b.Open(nil, record, "the event")
+	if err != nil || e == nil {
+		return err
+	}
+	head := compat.Head{Name: e.ID("name"), AnonymousID: e.ID("user_id")}
+	if string(head.Name) == "pageview" {
+		head.Name = []byte(pageViewed)
+	}
+	when, err := (&Mapping{}).parseTime(string(e.ID("timestamp")))
+	if err != nil {
+		b.Refuse(index, nil, codeInvalidValue, err.Error())
+		return nil
+	}
+	head.Time = quote(when)
+
+	var properties, context compat.Fields
+	page := context.In("page")
+	path := e.ID("pathname")
+	page.SetText("path", path)
+	if host := e.ID("hostname"); len(host) > 0 {
+		page.SetText("url", append(append([]byte("https://"), host...), path...))
+	}
+	for _, place := range [][2]string{
+		{"referrer", "referrer"},
+		{"session_id", "sessionId"},
+		{"country_code", "country"},
+		{"screen_size", "device"},
+		{"operating_system", "os"},
+		{"operating_system_version", "osVersion"},
+		{"browser", "browser"},
+		{"browser_version", "browserVersion"},
+		{"utm_source", "utmSource"},
+		{"utm_medium", "utmMedium"},
+		{"utm_campaign", "campaign"},
+		{"utm_term", "utmTerm"},
+		{"utm_content", "utmContent"},
+	} {
+		context.SetText(place[1], e.ID(place[0]))
+	}
+	keys := textsOf(e.Get("meta.key"))
+	values := textsOf(e.Get("meta.value"))
+	for i := range min(len(keys), len(values)) {
+		if !properties.HasValue(keys[i]) {
+			properties.SetText(keys[i], []byte(values[i]))
+		}
+	}
+	if revenue := e.Get("revenue_reporting_amount"); revenue != nil {
+		properties.Set("revenue", revenue)
+	}
+	return b.Event(index, &head, &properties, &context)
+}
+
+// textsOf returns the texts in a list. ClickHouse writes lists in CSV like ['a','b'].
+func textsOf(list []byte) []string {
+	if len(list) > 0 && list[0] == '"' {
+		list = listInQuotes(compat.Text(list))
+	}
+	if len(list) == 0 || list[0] != '[' {
+		return nil
+	}
+	var texts []string
+	_ = compat.Each(list, func(_ int, item []byte) error { // anything else has no texts
+		texts = append(texts, string(compat.Text(item)))
+		return nil
+	})
+	return texts
+}
+
+// listInQuotes returns a list with single quotes as JSON, or nil.
+func listInQuotes(text []byte) []byte {
+	out := make([]byte, 0, len(text))
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\' && i+1 < len(text) && text[i+1] == '\'':
+			out = append(out, '\'')
+			i++
+		case c == '\'':
+			out = append(out, '"')
+		case c == '"':
+			out = append(out, '\\', '"')
+		default:
+			out = append(out, c)
+		}
+	}
+	if !parseJSON(string(out)).IsValid() {
+		return nil
+	}
+	return out
+}

@@ -1,0 +1,51 @@
+package imports
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+
+	"github.com/go-json-experiment/json"
+
+	"spoor/internal/workload"
+	"spoor/server/core/api"
+	"spoor/server/ingestion/importer"
+)
+
+// SampleSource is the source of sample events, by which they are deleted.
+const SampleSource = "spoor-sample-data"
+
+const sampleEvents = 20_000
+
+// StartSample generates events of an online shop in the last 30 days and imports them like a file.
+func (a *API) StartSample(r *api.Request, to importer.Destination) (any, error) {
+	// Another seed each time: the eventIds of deleted events are remembered, and count as duplicates.
+	var seed [8]byte
+	if _, err := io.ReadFull(a.options.Random, seed[:]); err != nil {
+		return nil, err
+	}
+	stream, err := workload.New(workload.Config{
+		Events: sampleEvents, Seed: binary.LittleEndian.Uint64(seed[:]), Until: r.Now, Details: true,
+	})
+	if err != nil {
+		return nil, err
+	}
+	var content bytes.Buffer
+	if _, err := workload.NewReader(stream).WriteTo(&content); err != nil {
+		return nil, fmt.Errorf("generate sample data: %w", err)
+	}
+	created, err := a.create("Sample data", int64(content.Len()))
+	if err != nil {
+		return nil, err
+	}
+	if _, err := a.Append(created.ID, 0, content.Bytes()); err != nil {
+		return nil, err
+	}
+	start := *r
+	start.Name = created.ID
+	if start.Body, err = json.Marshal(settings{From: "ndjson"}); err != nil {
+		return nil, err
+	}
+	return a.Start(&start, to)
+}

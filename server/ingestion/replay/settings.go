@@ -1,0 +1,131 @@
+package replay
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"spoor/engine"
+	"spoor/engine/deadletter"
+	"spoor/server/archive/metadata"
+	"spoor/server/core/api"
+	"spoor/server/core/auth"
+)
+
+// codeNotRestored is the error code of a line that the store cannot accept.
+const codeNotRestored = "not_restored"
+
+// Governance restores the settings of a store, one item per line, see package metadata. Existing
+// items are kept and count as duplicates, so a restore can be repeated.
+func (a *API) Governance(c *api.Request) (any, error) {
+	lines, err := split(c.Body)
+	if err != nil {
+		return nil, err
+	}
+	answer := Answer{Rejected: []Rejected{}}
+	dead := &dead{a: a, c: c, answer: &answer}
+	for i, b := range lines {
+		l, err := metadata.Read(b)
+		fresh := false
+		switch {
+		case err == nil && l.Letter != nil:
+			if err = dead.add(l.Letter); err == nil {
+				continue // counted with others
+			}
+		case err == nil:
+			fresh, err = a.restore(c, l)
+		}
+		switch {
+		case errors.Is(err, metadata.ErrLine):
+			message := err.Error()
+			answer.Rejected = append(answer.Rejected,
+				Rejected{i, codeNotRestored, message[:min(len(message), maxMessage)]})
+		case err != nil:
+			return nil, err // earlier items are stored and will be duplicates next time
+		case fresh:
+			answer.Accepted++
+		default:
+			answer.Duplicates++
+		}
+	}
+	if err := dead.commit(); err != nil {
+		return nil, err
+	}
+	return answer, nil
+}
+
+// dead collects dead letters into log entries.
+type dead struct {
+	a       *API
+	c       *api.Request
+	answer  *Answer
+	encoded []byte
+	n       int
+}
+
+func (d *dead) add(l *metadata.Letter) error {
+	letter, err := l.Letter()
+	if err != nil {
+		return err
+	}
+	d.encoded = deadletter.Append(d.encoded, letter)
+	if d.n++; len(d.encoded) >= sealBytes {
+		return d.commit()
+	}
+	return nil
+}
+
+func (d *dead) commit() (err error) {
+	if d.n == 0 {
+		return nil
+	}
+	before, _, _ := d.a.log.Letters().Len()
+	// the policy decides later what expires
+	keep := deadletter.Bounds{Bytes: deadletter.MaxBytes, Oldest: math.MinInt64}
+	if d.c.Index, err = d.a.log.CommitLetters(d.c.Context, keep, d.encoded); err != nil {
+		return err
+	}
+	after, _, _ := d.a.log.Letters().Len()
+	fresh := max(0, min(d.n, after-before))
+	d.answer.Accepted += fresh
+	d.answer.Duplicates += d.n - fresh
+	d.encoded, d.n = d.encoded[:0], 0
+	return nil
+}
+
+// restore stores an item and reports whether it was new.
+func (a *API) restore(c *api.Request, l *metadata.Line) (fresh bool, err error) {
+	switch {
+	case l.Document != nil:
+		d := l.Document
+		if !slices.Contains(metadata.Kinds, d.Kind) || d.Name == "" || len(d.Name) > engine.MaxDocumentNameBytes ||
+			len(d.Value) > engine.MaxDocumentBytes {
+			return false, errors.Join(metadata.ErrLine, errors.New("documents of this kind or size cannot be restored"))
+		}
+		if _, there := a.log.Document(d.Kind, d.Name); there {
+			return false, nil
+		}
+		value := []byte(d.Value)
+		if d.Kind == auth.DocumentKind && !c.IsOwner {
+			if value, err = auth.Limit(value); err != nil {
+				return false, errors.Join(metadata.ErrLine, err)
+			}
+		}
+		c.Index, err = a.log.PutDocument(c.Context, d.Kind, d.Name, value)
+		return true, err
+	case l.Refused != nil:
+		r, err := l.Refused.Refusals()
+		if err != nil {
+			return false, err
+		}
+		c.Index, err = a.log.Refuse(c.Context, &r)
+		return true, err
+	case l.Retention != nil:
+		if err := l.Retention.Rules.Check(); err != nil {
+			return false, errors.Join(metadata.ErrLine, err)
+		}
+		c.Index, err = a.log.RestoreRetention(c.Context, &l.Retention.Rules, l.Retention.Cutoffs, c.Now)
+		return true, err
+	}
+	return false, metadata.ErrLine
+}
