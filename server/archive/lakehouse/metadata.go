@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-
-	"github.com/apache/iceberg-go"
 )
 
 // metadata is the content of vN.metadata.json: version 2 of the Iceberg table format, without the
@@ -18,9 +16,9 @@ type metadata struct {
 	LastUpdatedMs      int64                   `json:"last-updated-ms"`
 	LastColumnID       int                     `json:"last-column-id"`
 	CurrentSchemaID    int                     `json:"current-schema-id"`
-	Schemas            []*iceberg.Schema       `json:"schemas"`
+	Schemas            []*schema       `json:"schemas"`
 	DefaultSpecID      int                     `json:"default-spec-id"`
-	PartitionSpecs     []iceberg.PartitionSpec `json:"partition-specs"`
+	PartitionSpecs     []partitionSpec `json:"partition-specs"`
 	LastPartitionID    int                     `json:"last-partition-id"`
 	DefaultSortOrderID int                     `json:"default-sort-order-id"`
 	SortOrders         []sortOrder             `json:"sort-orders"`
@@ -30,6 +28,32 @@ type metadata struct {
 	Snapshots          []snapshot              `json:"snapshots"`
 	SnapshotLog        []logged                `json:"snapshot-log"`
 	MetadataLog        []struct{}              `json:"metadata-log"`
+}
+
+type schema struct {
+	Type        string  `json:"type"`
+	Fields      []field `json:"fields"`
+	ID          int     `json:"schema-id"`
+	Identifiers []int   `json:"identifier-field-ids"`
+}
+
+type field struct {
+	Type     string `json:"type"`
+	ID       int    `json:"id"`
+	Name     string `json:"name"`
+	Required bool   `json:"required"`
+}
+
+type partitionSpec struct {
+	ID     int              `json:"spec-id"`
+	Fields []partitionField `json:"fields"`
+}
+
+type partitionField struct {
+	SourceID  int    `json:"source-id"`
+	ID        int    `json:"field-id"`
+	Name      string `json:"name"`
+	Transform string `json:"transform"`
 }
 
 type sortOrder struct {
@@ -67,9 +91,9 @@ const (
 )
 
 // schema returns the current schema.
-func (m *metadata) schema() (*iceberg.Schema, error) {
+func (m *metadata) schema() (*schema, error) {
 	for _, s := range m.Schemas {
-		if s.ID == m.CurrentSchemaID {
+		if s != nil && s.ID == m.CurrentSchemaID {
 			return s, nil
 		}
 	}
@@ -86,15 +110,23 @@ func (m *metadata) head() (*snapshot, error) {
 	return nil, fmt.Errorf("snapshot %d is missing", m.CurrentSnapshotID)
 }
 
-// evolve makes a schema the current one.
-func (m *metadata) evolve(s *iceberg.Schema) error {
-	names, err := json.Marshal(s.NameMapping())
+// evolve adds a schema and makes it the current one.
+func (m *metadata) evolve(id int, fields []field) error {
+	type mapping struct {
+		Names []string `json:"names"`
+		ID    int      `json:"field-id"`
+	}
+	var mappings []mapping
+	for _, f := range fields {
+		mappings = append(mappings, mapping{[]string{f.Name}, f.ID})
+		m.LastColumnID = max(m.LastColumnID, f.ID)
+	}
+	names, err := json.Marshal(mappings)
 	if err != nil {
 		return fmt.Errorf("encode column names: %w", err)
 	}
-	m.Schemas = append(slices.Clone(m.Schemas), s)
-	m.CurrentSchemaID = s.ID
-	m.LastColumnID = max(m.LastColumnID, s.HighestFieldID())
+	m.Schemas = append(slices.Clone(m.Schemas), &schema{Type: "struct", Fields: fields, ID: id, Identifiers: []int{}})
+	m.CurrentSchemaID = id
 	m.Properties[nameMapping] = string(names)
 	return nil
 }
@@ -105,8 +137,8 @@ func (m *metadata) dropColumns(ids map[int]bool) error {
 	if err != nil {
 		return err
 	}
-	fields := slices.DeleteFunc(schema.Fields(), func(f iceberg.NestedField) bool { return ids[f.ID] })
-	return m.evolve(iceberg.NewSchema(schema.ID+1, fields...))
+	fields := slices.DeleteFunc(slices.Clone(schema.Fields), func(f field) bool { return ids[f.ID] })
+	return m.evolve(schema.ID+1, fields)
 }
 
 // add makes a snapshot the current one and drops expired ones with their schemas.
@@ -119,7 +151,7 @@ func (m *metadata) add(s snapshot, keep int) {
 		m.SnapshotLog = append(m.SnapshotLog, logged{s.ID, s.TimestampMs})
 		used[s.SchemaID] = true
 	}
-	var schemas []*iceberg.Schema
+	var schemas []*schema
 	for _, s := range m.Schemas {
 		if used[s.ID] {
 			schemas = append(schemas, s)

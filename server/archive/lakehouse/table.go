@@ -14,7 +14,7 @@
 package lakehouse
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -30,7 +30,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/apache/iceberg-go"
 	"github.com/google/uuid"
 
 	"spoor/engine/objstore"
@@ -89,7 +88,7 @@ type Table struct {
 	version  int    // N, or 0 if there is no table yet
 	hint     string // version of hintKey in the store
 	meta     *metadata
-	days     map[string]iceberg.ManifestFile // by id; see manifestID
+	days     map[string]*manifestFile // by id; see manifestID
 	columns  map[string]map[int]bool         // field ids in the files of a day, by id; read when needed
 	expired  int                             // version that dropped all earlier snapshots, or 0
 	unsure   bool                            // whether the last writer may have stopped before it dropped columns
@@ -135,7 +134,7 @@ func (t *Table) load(ctx context.Context) error {
 	if json.Unmarshal(content, m) != nil || m.FormatVersion != formatVersion || m.Location != t.location+t.spec.Name {
 		return nil // damaged, or moved
 	}
-	if _, err := m.schema(); err != nil {
+	if _, err := m.schema(); err != nil || len(m.PartitionSpecs) != 1 {
 		return nil
 	}
 	head, err := m.head()
@@ -146,7 +145,7 @@ func (t *Table) load(ctx context.Context) error {
 	if written, ok := versionOf(head.ManifestList); !ok || written != t.version {
 		return nil
 	}
-	manifests, err := t.manifests(ctx, t.key(head.ManifestList))
+	manifests, err := readAvro[*manifestFile](ctx, t.store, t.key(head.ManifestList))
 	if errors.Is(err, errUnreadable) {
 		return nil
 	}
@@ -158,10 +157,10 @@ func (t *Table) load(ctx context.Context) error {
 		t.expired = t.version
 		t.unsure = true
 	}
-	t.days = map[string]iceberg.ManifestFile{}
+	t.days = map[string]*manifestFile{}
 	t.columns = map[string]map[int]bool{}
 	for _, f := range manifests {
-		t.days[idOf(f.FilePath())] = f
+		t.days[idOf(f.Path)] = f
 	}
 	return nil
 }
@@ -226,9 +225,9 @@ func (t *Table) Check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	manifests, err := t.manifests(ctx, t.key(head.ManifestList))
+	manifests, err := readAvro[*manifestFile](ctx, t.store, t.key(head.ManifestList))
 	for i := 0; i < len(manifests) && err == nil; i++ {
-		err = t.entries(ctx, manifests[i], map[string]iceberg.ManifestEntry{})
+		err = t.entries(ctx, manifests[i], map[string]*manifestEntry{})
 	}
 	if errors.Is(err, errUnreadable) {
 		t.abandon()
@@ -251,7 +250,7 @@ func (t *Table) sync(ctx context.Context, files map[string][]File) error {
 			wanted[manifestID(date, of)] = date
 		}
 	}
-	same := maps.EqualFunc(wanted, t.days, func(string, iceberg.ManifestFile) bool { return true })
+	same := maps.EqualFunc(wanted, t.days, func(string, *manifestFile) bool { return true })
 	if !same || t.meta == nil && len(files) > 0 {
 		before := t.expired
 		if err := t.commit(ctx, &change{wanted: wanted, files: files}); err != nil {
@@ -279,12 +278,12 @@ func (t *Table) unusedColumns(ctx context.Context) (map[int]bool, error) {
 		return nil, err
 	}
 	unused := map[int]bool{}
-	for _, f := range schema.Fields()[len(t.spec.Columns):] {
+	for _, f := range schema.Fields[len(t.spec.Columns):] {
 		unused[f.ID] = true
 	}
 	for id, manifest := range t.days {
 		if t.columns[id] == nil {
-			known := map[string]iceberg.ManifestEntry{}
+			known := map[string]*manifestEntry{}
 			if err := t.entries(ctx, manifest, known); err != nil {
 				return nil, err
 			}
@@ -298,11 +297,11 @@ func (t *Table) unusedColumns(ctx context.Context) (map[int]bool, error) {
 }
 
 // columnsOf returns the ids of the columns of some files.
-func columnsOf(entries iter.Seq[iceberg.ManifestEntry]) map[int]bool {
+func columnsOf(entries iter.Seq[*manifestEntry]) map[int]bool {
 	columns := map[int]bool{}
 	for e := range entries {
-		for id := range e.DataFile().ValueCounts() {
-			columns[id] = true
+		for _, count := range e.File.ValueCounts {
+			columns[count.ID] = true
 		}
 	}
 	return columns
@@ -323,37 +322,33 @@ func (t *Table) publish(ctx context.Context) error {
 
 // create returns the metadata of an empty table.
 func (t *Table) create() (*metadata, error) {
-	var fields []iceberg.NestedField
-	partitions := iceberg.NewPartitionSpec()
-	for i, c := range t.spec.Columns {
-		fields = append(fields, field(i+1, c))
-		if c.Name == t.spec.Time {
-			partitions = iceberg.NewPartitionSpec(iceberg.PartitionField{
-				SourceIDs: []int{i + 1}, FieldID: dayField, Name: "day", Transform: iceberg.DayTransform{},
-			})
-		}
-	}
 	m := &metadata{
 		FormatVersion: formatVersion, TableUUID: uuid.NewString(), Location: t.location + t.spec.Name,
-		PartitionSpecs: []iceberg.PartitionSpec{partitions}, LastPartitionID: partitions.LastAssignedFieldID(),
+		PartitionSpecs: []partitionSpec{{Fields: []partitionField{}}}, LastPartitionID: dayField - 1,
 		SortOrders: []sortOrder{{Fields: []struct{}{}}}, MetadataLog: []struct{}{}, Properties: map[string]string{},
 	}
-	return m, m.evolve(iceberg.NewSchema(0, fields...))
+	var fields []field
+	for i, c := range t.spec.Columns {
+		fields = append(fields, fieldOf(i+1, c))
+		if c.Name == t.spec.Time {
+			m.PartitionSpecs[0].Fields = []partitionField{{SourceID: i + 1, ID: dayField, Name: "day", Transform: "day"}}
+			m.LastPartitionID = dayField
+		}
+	}
+	return m, m.evolve(0, fields)
 }
 
-func field(id int, c parquet.Column) iceberg.NestedField {
-	f := iceberg.NestedField{ID: id, Name: c.Name, Required: c.Required}
+func fieldOf(id int, c parquet.Column) field {
+	f := field{ID: id, Name: c.Name, Required: c.Required, Type: "string"}
 	switch c.Type {
 	case parquet.Number:
-		f.Type = iceberg.PrimitiveTypes.Float64
+		f.Type = "double"
 	case parquet.Integer:
-		f.Type = iceberg.PrimitiveTypes.Int64
+		f.Type = "long"
 	case parquet.Boolean:
-		f.Type = iceberg.PrimitiveTypes.Bool
+		f.Type = "boolean"
 	case parquet.Timestamp:
-		f.Type = iceberg.PrimitiveTypes.TimestampTz
-	default:
-		f.Type = iceberg.PrimitiveTypes.String
+		f.Type = "timestamptz"
 	}
 	return f
 }
@@ -377,8 +372,8 @@ func (t *Table) commit(ctx context.Context, c *change) error {
 		*m = *t.meta
 		m.Properties = maps.Clone(m.Properties)
 	}
-	kept := map[string]iceberg.ManifestFile{}
-	w := &writing{table: t, meta: m, snapshot: m.LastSequenceNumber + 1, known: map[string]iceberg.ManifestEntry{}}
+	kept := map[string]*manifestFile{}
+	w := &writing{table: t, meta: m, snapshot: m.LastSequenceNumber + 1, known: map[string]*manifestEntry{}}
 	for id, manifest := range t.days {
 		if _, ok := c.wanted[id]; ok && c.drop == nil {
 			kept[id] = manifest
@@ -440,19 +435,20 @@ func (t *Table) commit(ctx context.Context, c *change) error {
 	return nil
 }
 
-// entries adds the files of a manifest to known.
-func (t *Table) entries(ctx context.Context, manifest iceberg.ManifestFile, known map[string]iceberg.ManifestEntry) error {
-	key := t.key(manifest.FilePath())
-	b, err := t.read(ctx, key)
+// entries adds the files of a manifest to known, as a later manifest lists them.
+func (t *Table) entries(ctx context.Context, manifest *manifestFile, known map[string]*manifestEntry) error {
+	entries, err := readAvro[*manifestEntry](ctx, t.store, t.key(manifest.Path))
 	if err != nil {
 		return err
 	}
-	entries, err := iceberg.ReadManifest(manifest, bytes.NewReader(b), true)
-	if err != nil {
-		return fmt.Errorf("read %s: %w: %w", key, errUnreadable, err)
+	if len(entries) != int(manifest.AddedFiles+manifest.ExistingFiles) {
+		return fmt.Errorf("read %s: %w: it lacks entries", t.key(manifest.Path), errUnreadable)
 	}
 	for _, e := range entries {
-		known[e.DataFile().FilePath()] = e
+		e.Status = statusExisting
+		e.SequenceNumber = cmp.Or(e.SequenceNumber, &manifest.SequenceNumber)
+		e.FileSequenceNumber = cmp.Or(e.FileSequenceNumber, &manifest.SequenceNumber)
+		known[e.File.Path] = e
 	}
 	return nil
 }
@@ -464,17 +460,17 @@ func (t *Table) Unused(ctx context.Context) (unused []string, err error) {
 	if t.meta != nil {
 		keys[t.spec.metadataKey(t.version)] = true
 		for _, m := range t.days {
-			keys[t.key(m.FilePath())] = true
+			keys[t.key(m.Path)] = true
 		}
 		for i := range t.meta.Snapshots {
 			list := t.key(t.meta.Snapshots[i].ManifestList)
-			manifests, err := t.manifests(ctx, list)
+			manifests, err := readAvro[*manifestFile](ctx, t.store, list)
 			if err != nil && !errors.Is(err, errUnreadable) { // then no reader finds its manifests, either
 				return nil, fmt.Errorf("read snapshots of the Iceberg table: %w", err)
 			}
 			keys[list] = true
 			for _, m := range manifests {
-				keys[t.key(m.FilePath())] = true
+				keys[t.key(m.Path)] = true
 			}
 		}
 	}
@@ -487,27 +483,6 @@ func (t *Table) Unused(ctx context.Context) (unused []string, err error) {
 		return nil
 	})
 	return unused, err
-}
-
-func (t *Table) manifests(ctx context.Context, list string) ([]iceberg.ManifestFile, error) {
-	b, err := t.read(ctx, list)
-	if err != nil {
-		return nil, err
-	}
-	manifests, err := iceberg.ReadManifestList(bytes.NewReader(b))
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w: %w", list, errUnreadable, err)
-	}
-	return manifests, nil
-}
-
-// read returns a file that the metadata names.
-func (t *Table) read(ctx context.Context, key string) ([]byte, error) {
-	b, _, err := t.store.Read(ctx, key)
-	if errors.Is(err, objstore.ErrMissing) {
-		return nil, fmt.Errorf("%w: %w", errUnreadable, err)
-	}
-	return b, err
 }
 
 // Current returns the location and the content of the newest metadata, for a catalog. The error is
@@ -558,7 +533,7 @@ func Columns(ctx context.Context, store objstore.Store) ([]string, error) {
 		return nil, fmt.Errorf("read Iceberg table: %w", err)
 	}
 	var names []string
-	for _, f := range schema.Fields() {
+	for _, f := range schema.Fields {
 		names = append(names, f.Name)
 	}
 	return names, nil

@@ -1,9 +1,9 @@
 package lakehouse
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/apache/iceberg-go"
 	"golang.org/x/sync/errgroup"
 
 	"spoor/engine/objstore"
@@ -27,7 +26,7 @@ type writing struct {
 	table    *Table
 	meta     *metadata
 	snapshot int64                            // id and sequence number
-	known    map[string]iceberg.ManifestEntry // files of earlier snapshots, by location
+	known    map[string]*manifestEntry // files of earlier snapshots, by location
 	columns  map[string][]parquet.Column      // of new files, by key
 }
 
@@ -42,7 +41,7 @@ func (w *writing) addColumns(ctx context.Context, files []File) error {
 	if err != nil {
 		return err
 	}
-	fields := schema.Fields()
+	fields := slices.Clone(schema.Fields)
 	known := map[string]bool{}
 	for _, f := range fields {
 		known[strings.ToLower(f.Name)] = true
@@ -59,13 +58,13 @@ func (w *writing) addColumns(ctx context.Context, files []File) error {
 		if lower := strings.ToLower(name); !known[lower] && len(fields) < maxColumns {
 			known[lower] = true
 			last++
-			fields = append(fields, field(last, found[name]))
+			fields = append(fields, fieldOf(last, found[name]))
 		}
 	}
 	if len(fields) == before {
 		return nil
 	}
-	return w.meta.evolve(iceberg.NewSchema(schema.ID+1, fields...))
+	return w.meta.evolve(schema.ID+1, fields)
 }
 
 // readColumns returns the columns of files by key. A damaged or missing file counts as having the fixed ones, because the archive
@@ -131,99 +130,104 @@ func (f *footer) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // manifest writes the manifest of a day and returns the ids of the columns that its files have.
-func (w *writing) manifest(ctx context.Context, key string, files []File) (iceberg.ManifestFile, map[int]bool, error) {
+func (w *writing) manifest(ctx context.Context, key string, files []File) (*manifestFile, map[int]bool, error) {
 	schema, err := w.meta.schema()
 	if err != nil {
 		return nil, nil, err
 	}
-	entries := make([]iceberg.ManifestEntry, 0, len(files))
-	for i := range files {
-		location := w.table.location + files[i].Key
-		if e := w.known[location]; e != nil {
-			snapshot, sequence := e.SnapshotID(), e.SequenceNum()
-			entries = append(entries, iceberg.NewManifestEntry(iceberg.EntryStatusEXISTING, &snapshot, &sequence,
-				e.FileSequenceNum(), e.DataFile()))
-			continue
-		}
-		data, err := w.dataFile(schema, location, &files[i])
-		if err != nil {
-			return nil, nil, err
-		}
-		entries = append(entries, iceberg.NewManifestEntry(iceberg.EntryStatusADDED, &w.snapshot, nil, nil, data))
+	m := &manifestFile{
+		Path: w.table.location + key, SnapshotID: w.snapshot, SequenceNumber: w.snapshot, MinSequenceNumber: w.snapshot,
+		Partitions: &[]partitionSummary{},
 	}
-	var b bytes.Buffer
-	m, err := iceberg.WriteManifest(w.table.location+key, &b, formatVersion, w.meta.PartitionSpecs[0], schema, w.snapshot, entries)
-	if err != nil {
+	entries := make([]*manifestEntry, len(files))
+	for i := range files {
+		e := w.known[w.table.location+files[i].Key]
+		if e != nil {
+			m.ExistingFiles++
+			m.ExistingRows += e.File.Rows
+			m.MinSequenceNumber = min(m.MinSequenceNumber, *e.SequenceNumber)
+		} else {
+			e = &manifestEntry{Status: statusAdded, SnapshotID: w.snapshot, File: w.dataFile(schema, &files[i])}
+			m.AddedFiles++
+			m.AddedRows += e.File.Rows
+		}
+		entries[i] = e
+	}
+	avroSchema := entrySchema
+	if w.table.spec.Time != "" {
+		avroSchema = dayEntrySchema
+		day := binary.LittleEndian.AppendUint32(nil, uint32(segment.Day(files[0].Oldest)))
+		m.Partitions = &[]partitionSummary{{Lower: day, Upper: day}}
+	}
+	header := map[string][]byte{"schema-id": decimal(int64(schema.ID)), "partition-spec-id": decimal(0), "content": []byte("data")}
+	if header["schema"], err = json.Marshal(schema); err != nil {
 		return nil, nil, fmt.Errorf("encode %s: %w", key, err)
 	}
-	return m, columnsOf(slices.Values(entries)), w.table.store.Put(ctx, key, bytes.NewReader(b.Bytes()), int64(b.Len()))
+	if header["partition-spec"], err = json.Marshal(w.meta.PartitionSpecs[0].Fields); err != nil {
+		return nil, nil, fmt.Errorf("encode %s: %w", key, err)
+	}
+	m.Length, err = writeAvro(ctx, w.table.store, key, avroSchema, header, entries)
+	return m, columnsOf(slices.Values(entries)), err
 }
 
 // dataFile describes a file with its partition and the bounds that let engines skip it.
-func (w *writing) dataFile(schema *iceberg.Schema, location string, f *File) (iceberg.DataFile, error) {
-	spec := w.meta.PartitionSpecs[0]
-	partition := map[int]any{}
+func (w *writing) dataFile(schema *schema, f *File) dataFile {
+	d := dataFile{Path: w.table.location + f.Key, Format: "PARQUET", Rows: f.Rows, Bytes: f.Bytes, Partition: map[string]any{}}
+	d.Lower, d.Upper = []byColumn[[]byte]{}, []byColumn[[]byte]{} // empty, not null
 	if w.table.spec.Time != "" {
-		partition[dayField] = iceberg.Date(segment.Day(f.Oldest))
+		d.Partition["day"] = int32(segment.Day(f.Oldest))
 	}
-	b, err := iceberg.NewDataFileBuilder(spec, iceberg.EntryContentData, location, iceberg.ParquetFile, partition, nil, nil,
-		f.Rows, f.Bytes)
-	if err != nil {
-		return nil, fmt.Errorf("describe %s: %w", f.Key, err)
+	has := map[string]bool{}
+	for _, c := range w.columns[f.Key] {
+		has[c.Name] = true
 	}
-	lower, upper := map[int][]byte{}, map[int][]byte{}
-	bound := func(column string, low, high []byte) {
-		if c, ok := schema.FindFieldByName(column); ok {
-			lower[c.ID], upper[c.ID] = low, high
+	for _, c := range schema.Fields {
+		if has[c.Name] {
+			d.ValueCounts = append(d.ValueCounts, byColumn[int64]{c.ID, f.Rows})
+		}
+		var low, high []byte
+		switch c.Name {
+		case w.table.spec.Time:
+			low = binary.LittleEndian.AppendUint64(nil, uint64(f.Oldest))
+			high = binary.LittleEndian.AppendUint64(nil, uint64(f.Last))
+		case parquet.EventColumn:
+			low, high = []byte(f.Event), []byte(f.Event)
+		case parquet.SourceColumn:
+			low, high = []byte(f.Source), []byte(f.Source)
+		}
+		if len(low) > 0 {
+			d.Lower = append(d.Lower, byColumn[[]byte]{c.ID, low})
+			d.Upper = append(d.Upper, byColumn[[]byte]{c.ID, high})
 		}
 	}
-	bound(w.table.spec.Time, binary.LittleEndian.AppendUint64(nil, uint64(f.Oldest)),
-		binary.LittleEndian.AppendUint64(nil, uint64(f.Last)))
-	if f.Event != "" {
-		bound(parquet.EventColumn, []byte(f.Event), []byte(f.Event))
-	}
-	if f.Source != "" {
-		bound(parquet.SourceColumn, []byte(f.Source), []byte(f.Source))
-	}
-	counts := map[int]int64{}
-	for _, column := range w.columns[f.Key] {
-		if c, ok := schema.FindFieldByName(column.Name); ok {
-			counts[c.ID] = f.Rows
-		}
-	}
-	return b.ValueCounts(counts).LowerBoundValues(lower).UpperBoundValues(upper).Build(), nil
+	return d
 }
 
 // finish writes the manifest list and adds the snapshot to the metadata.
-func (w *writing) finish(ctx context.Context, days map[string]iceberg.ManifestFile, added, removed int,
+func (w *writing) finish(ctx context.Context, days map[string]*manifestFile, added, removed int,
 	expires bool,
 ) error {
 	var parent *int64
 	if len(w.meta.Snapshots) > 0 {
 		parent = &w.meta.Snapshots[len(w.meta.Snapshots)-1].ID
 	}
-	manifests := make([]iceberg.ManifestFile, 0, len(days))
+	manifests := make([]*manifestFile, 0, len(days))
 	rows, files := int64(0), int64(0)
 	for _, id := range slices.Sorted(maps.Keys(days)) {
 		m := days[id]
 		manifests = append(manifests, m)
-		rows += m.AddedRows() + m.ExistingRows()
-		files += int64(m.AddedDataFiles()) + int64(m.ExistingDataFiles())
+		rows += m.AddedRows + m.ExistingRows
+		files += int64(m.AddedFiles + m.ExistingFiles)
 	}
-	var b bytes.Buffer
-	if err := iceberg.WriteManifestList(formatVersion, &b, w.snapshot, parent, &w.snapshot, 0, manifests); err != nil {
-		return fmt.Errorf("encode manifest list: %w", err)
+	header := map[string][]byte{
+		"snapshot-id": decimal(w.snapshot), "sequence-number": decimal(w.snapshot), "parent-snapshot-id": []byte("null"),
+	}
+	if parent != nil {
+		header["parent-snapshot-id"] = decimal(*parent)
 	}
 	key := w.table.newKey("snap")
-	if err := w.table.store.Put(ctx, key, bytes.NewReader(b.Bytes()), int64(b.Len())); err != nil {
+	if _, err := writeAvro(ctx, w.table.store, key, listSchema, header, manifests); err != nil {
 		return err
-	}
-	written, err := iceberg.ReadManifestList(&b) // with the sequence numbers that the list assigns
-	if err != nil {
-		return fmt.Errorf("read manifest list: %w", err)
-	}
-	for _, m := range written {
-		days[idOf(m.FilePath())] = m
 	}
 	operation, keep := appended, maxSnapshots-1
 	if expires {
