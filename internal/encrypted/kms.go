@@ -2,6 +2,7 @@ package encrypted
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -17,9 +18,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	signer "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/signer"
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/google"
 )
@@ -66,7 +66,6 @@ type amazon struct {
 	endpoint string
 	client   *http.Client
 	roles    *credentials.Credentials
-	signer   *signer.Signer
 }
 
 func newAWS(arn []string, endpoint string, client *http.Client) *amazon {
@@ -79,7 +78,7 @@ func newAWS(arn []string, endpoint string, client *http.Client) *amazon {
 	}
 	return &amazon{
 		// Without the region: a multi-region key has the same ID everywhere, and a backup can be restored in another one.
-		name: "aws-kms:" + account + "/" + id, key: arn[0], region: region, endpoint: endpoint, client: client, signer: signer.NewSigner(),
+		name: "aws-kms:" + account + "/" + id, key: arn[0], region: region, endpoint: endpoint, client: client,
 		roles: credentials.NewChainCredentials([]credentials.Provider{
 			&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{Client: client},
 		}),
@@ -122,11 +121,10 @@ func (a *amazon) call(ctx context.Context, operation string, arguments map[strin
 	if with.AccessKeyID == "" {
 		return errors.New("there are no credentials for AWS KMS; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the machine a role")
 	}
+	r.URL.Path = cmp.Or(r.URL.Path, "/") // as it is sent
 	sum := sha256.Sum256(body)
-	keys := aws.Credentials{AccessKeyID: with.AccessKeyID, SecretAccessKey: with.SecretAccessKey, SessionToken: with.SessionToken}
-	if err := a.signer.SignHTTP(ctx, keys, r, hex.EncodeToString(sum[:]), "kms", a.region, time.Now()); err != nil {
-		return fmt.Errorf("sign the request to AWS KMS: %w", err)
-	}
+	r.Header.Set("X-Amz-Content-Sha256", hex.EncodeToString(sum[:])) // the signer takes the hash of the body from here
+	r = signer.SignV4WithServiceType(*r, with.AccessKeyID, with.SecretAccessKey, with.SessionToken, a.region, "kms")
 	var problem struct {
 		Type    string `json:"__type"` // such as AccessDeniedException, perhaps after a namespace and #
 		Message string // some errors write it small, which encoding/json accepts

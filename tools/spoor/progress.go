@@ -4,11 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/schollz/progressbar/v3"
 
 	"spoor/server/ingestion/importer"
 	"spoor/tools/internal/client"
@@ -21,62 +20,52 @@ type meter struct {
 	events int64 // 0 if unknown
 }
 
-// meterInterval is the time between two updates of the bar.
-const meterInterval = 100 * time.Millisecond
-
 // show draws a progress bar on a terminal until stop is called.
 func (m meter) show(env *environment, progress func() importer.Progress) (stop func()) {
 	if !env.StderrTerminal {
 		return func() {}
 	}
-	total := int64(-1)
-	switch {
-	case m.events > 0:
-		total = m.events
-	case m.bytes > 0:
-		total = m.bytes
-	}
-	bar := progressbar.NewOptions64(total,
-		progressbar.OptionSetWriter(env.Stderr),
-		progressbar.OptionSetWidth(30),
-		progressbar.OptionSetPredictTime(total > 0),
-		progressbar.OptionSetElapsedTime(true),
-		progressbar.OptionClearOnFinish(),
-		progressbar.OptionSetTheme(progressbar.Theme{Saucer: "█", SaucerPadding: "░", BarStart: "", BarEnd: ""}),
-	)
-	begin := time.Now()
-	draw := func() {
+	return redraw(env.Stderr, func(elapsed time.Duration) string {
 		p := progress()
-		rate := float64(p.Events) / max(time.Since(begin).Seconds(), 0.001)
-		bar.Describe(fmt.Sprintf("%s events, %s/s", render.Count(p.Events), render.Count(int64(rate))))
-		at := p.Bytes
+		line := fmt.Sprintf("%s events, %s/s", render.Count(p.Events), render.Count(int64(float64(p.Events)/elapsed.Seconds())))
 		if m.events > 0 {
-			at = p.Events
+			return line + estimate(p.Events, m.events, elapsed)
 		}
-		if total > 0 {
-			at = min(at, total-1) // stop draws the last step
-		}
-		_ = bar.Set64(at)
-	}
+		return line + estimate(p.Bytes, m.bytes, elapsed)
+	})
+}
 
+// estimate returns a bar with the remaining time, or "" while there is nothing to estimate from.
+func estimate(done, total int64, elapsed time.Duration) string {
+	if done <= 0 || total <= 0 {
+		return ""
+	}
+	share := min(1, float64(done)/float64(total))
+	remaining := time.Duration(float64(elapsed) * (1 - share) / share)
+	return fmt.Sprintf(" %s, %s left", progressBar(share), remaining.Round(time.Second))
+}
+
+// redraw keeps a line on a terminal up to date until stop is called, which erases it.
+func redraw(terminal io.Writer, line func(elapsed time.Duration) string) (stop func()) {
+	begin := time.Now()
 	done := make(chan struct{})
 	var drawer sync.WaitGroup
 	drawer.Go(func() {
-		ticker := time.NewTicker(meterInterval)
+		ticker := time.NewTicker(progressEvery)
 		defer ticker.Stop()
 		for {
 			select {
 			case <-done:
+				_, _ = fmt.Fprint(terminal, "\r\x1b[K")
 				return
 			case <-ticker.C:
-				draw()
+				_, _ = fmt.Fprintf(terminal, "\r%s\x1b[K", line(time.Since(begin)))
 			}
 		}
 	})
 	return func() {
 		close(done)
 		drawer.Wait()
-		_ = bar.Finish()
 	}
 }
 
@@ -147,38 +136,13 @@ func shareBar(env *environment) (told func(done, total int64), hide func()) {
 	}
 }
 
-// barInterval is the time between two updates of a progress bar.
-const barInterval = 100 * time.Millisecond
-
 // bar shows a progress bar on a terminal until stop is called.
 func (c *archiveConsole) bar(progress func() (done, total int64)) (stop func()) {
 	if !c.Terminal {
 		return func() {}
 	}
-	bar := progressbar.NewOptions64(-1,
-		progressbar.OptionSetWriter(c.Stderr), progressbar.OptionSetWidth(30), progressbar.OptionSetPredictTime(true),
-		progressbar.OptionSetElapsedTime(true), progressbar.OptionShowCount(), progressbar.OptionClearOnFinish(),
-		progressbar.OptionSetTheme(progressbar.Theme{Saucer: "█", SaucerPadding: "░", BarStart: "", BarEnd: ""}))
-	ended := make(chan struct{})
-	var drawer sync.WaitGroup
-	drawer.Go(func() {
-		tick := time.NewTicker(barInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-ended:
-				return
-			case <-tick.C:
-				if done, total := progress(); total > 0 {
-					bar.ChangeMax64(total)
-					_ = bar.Set64(min(done, total-1)) // stop draws the last step
-				}
-			}
-		}
+	return redraw(c.Stderr, func(elapsed time.Duration) string {
+		done, total := progress()
+		return render.Count(done) + " of " + render.Count(total) + estimate(done, total, elapsed)
 	})
-	return func() {
-		close(ended)
-		drawer.Wait()
-		_ = bar.Finish()
-	}
 }

@@ -1,6 +1,6 @@
 package kafka
 
-import "github.com/hamba/avro/v2"
+import "github.com/twmb/avro"
 
 // avroSchema is the schema of records with a registry. Properties differ from event to event, so they are JSON.
 const avroSchema = `{"type":"record","name":"Event","namespace":"spoor","fields":[
@@ -22,11 +22,10 @@ func newAvroAppender() (func(dst []byte, e *eventRecord) ([]byte, error), error)
 		return nil, err
 	}
 	return func(dst []byte, e *eventRecord) ([]byte, error) {
-		value, err := avro.Marshal(schema, map[string]any{
+		return schema.AppendEncode(dst, map[string]any{
 			"eventId": e.EventID, "eventName": e.EventName, "timestamp": e.Timestamp, "receivedAt": e.ReceivedAt,
 			"userId": e.UserID, "anonymousId": e.AnonymousID, "person": e.Person, "source": e.Source,
 			"properties": string(e.Properties), "context": string(e.Context),
 		})
-		return append(dst, value...), err
 	}, nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/bufbuild/protocompile"
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
-	"github.com/hamba/avro/v2"
+	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -25,7 +25,7 @@ type Decoder struct {
 
 // decoding decodes the messages of a schema.
 type decoding struct {
-	avro avro.Schema                 // nil: Protobuf
+	avro *avro.Schema                // nil: Protobuf
 	file protoreflect.FileDescriptor // of Protobuf
 }
 
@@ -72,7 +72,7 @@ func (d *Decoder) JSON(ctx context.Context, message []byte) ([]byte, error) {
 	}
 	if schema.avro != nil {
 		var record any
-		if err := avro.Unmarshal(schema.avro, value, &record); err != nil {
+		if _, err := schema.avro.Decode(value, &record); err != nil {
 			return nil, fmt.Errorf("the message does not match its Avro schema %d: %w", id, err)
 		}
 		out, err := json.Marshal(record, jsontext.AllowInvalidUTF8(true))
@@ -120,7 +120,7 @@ func (d *Decoder) fetch(ctx context.Context, id int) (*decoding, error) {
 		if len(schema.References) > 0 {
 			return nil, errors.New("an Avro schema that refers to others is not supported")
 		}
-		parsed, err := avro.ParseWithCache(schema.Schema, "", &avro.SchemaCache{})
+		parsed, err := avro.Parse(schema.Schema)
 		return &decoding{avro: parsed}, err
 	case sr.TypeProtobuf:
 		files := map[string]string{schemaFile: schema.Schema}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -175,4 +176,26 @@ func TestRecordsWithASchemaComeBackAsTheyWere(t *testing.T) {
 		_, err = d.JSON(t.Context(), []byte{0, 0, 0, 0, 99, 1})
 		require.ErrorIs(t, err, ErrRegistry)
 	}
+}
+
+func TestOptionalPartsOfAvroMessagesAreNotWrapped(t *testing.T) {
+	const schema = `{"type":"record","name":"Order","fields":[
+		{"name":"properties","type":["null",{"type":"map","values":["null","string"]}]},
+		{"name":"context","type":["null",{"type":"record","name":"Context","fields":[{"name":"ip","type":"string"}]}]},
+		{"name":"timestamp","type":["null",{"type":"long","logicalType":"timestamp-millis"}]}]}`
+	const event = `{"properties":{"plan":"pro"},"context":{"ip":"192.0.2.1"},"timestamp":"2026-05-01T10:00:00Z"}`
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(map[string]string{"schema": schema})
+	}))
+	defer registry.Close()
+	var record map[string]any
+	require.NoError(t, json.Unmarshal([]byte(event), &record))
+	message, err := avro.MustParse(schema).AppendEncode([]byte{0, 0, 0, 0, 1}, record)
+	require.NoError(t, err)
+
+	d, err := NewDecoder(&Address{Registry: registry.URL}, dial)
+	require.NoError(t, err)
+	decoded, err := d.JSON(t.Context(), message)
+	require.NoError(t, err)
+	require.JSONEq(t, event, string(decoded))
 }
