@@ -245,19 +245,19 @@ profile: build ## Profile QUERY, or ingestion without one: top functions, and cp
 	else bin/spoor bench ingest --events 3000000 --profile '$(CURDIR)/cpu.prof'; fi
 	@$(GO) tool pprof -top -nodecount 40 bin/spoor cpu.prof
 
-# The peers of "spoor bench run", at these versions.
+# The peers of "go run ./bench/compare run", at these versions.
 CHDB         := 4.4.0
 DUCKDB       := 2.0.1
 VICTORIALOGS := v1.52.2
 
-bench-peers: ## Install the databases that "spoor bench run" compares with into bench/.peers; needs python3
+bench-peers: ## Install the databases that "go run ./bench/compare run" compares with into bench/.peers; needs python3
 	@python3 -m venv bench/.peers && bench/.peers/bin/pip -q install chdb==$(CHDB) duckdb==$(DUCKDB)
 	@GOBIN='$(CURDIR)/bench/.peers/bin' $(GO) install github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs@$(VICTORIALOGS)
-	@echo 'Installed. Now: bin/spoor bench run --events 1000000'
+	@echo 'Installed. Now: go run ./bench/compare run --events 1000000'
 
 REPORTS ?=
 
-plots: ## Draw charts of REPORTS (from spoor bench run --out) into docs/images
+plots: ## Draw charts of REPORTS (from go run ./bench/compare run --out) into docs/images
 	@cd bench/plot && $(GO) vet ./... && $(GO) test ./... && $(GO) run . -out ../../docs/images $(abspath $(REPORTS))
 
 golden: ## Rewrite the golden files after you changed a format on purpose

@@ -1,4 +1,4 @@
-"""Runs statements for "spoor bench run" and times them.
+"""Runs statements for "go run ./bench/compare run" and times them.
 
 Reads one JSON object a line: {"sql": TEXT, "rows": BOOL}, and answers one a line:
 {"rows": [[...]], "seconds": S, "cpu": S, "rss": BYTES} or {"error": TEXT}. seconds is the

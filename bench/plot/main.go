@@ -1,4 +1,4 @@
-// Command plot draws the reports of "spoor bench run" at several sizes: time and memory by question, and the load, against the
+// Command plot draws the reports of "go run ./bench/compare run" at several sizes: time and memory by question, and the load, against the
 // number of events, as SVG files, a curve for each system. It is a module of its own, so that the server does not take the library that draws.
 //
 //	go run . -out ../../docs/images 1m.json 10m.json 50m.json
@@ -93,7 +93,7 @@ func run(out string, files []string) error {
 			return fmt.Errorf("read %s: %w", name, err)
 		}
 		if len(r.Loads) == 0 {
-			return fmt.Errorf("%s is not a report of spoor bench run", name)
+			return fmt.Errorf("%s is not a report of go run ./bench/compare run", name)
 		}
 		reports = append(reports, r)
 	}

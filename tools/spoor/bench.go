@@ -10,7 +10,6 @@ import (
 	"os"
 	"runtime"
 	"runtime/pprof"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -20,14 +19,12 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"spoor/bench/ingest"
-	"spoor/bench/peers"
 	"spoor/bench/questions"
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
 	"spoor/internal/workload"
 	"spoor/server/ingestion/importer"
 	"spoor/tools/internal/benchstore"
-
 	"spoor/tools/internal/render"
 )
 
@@ -38,8 +35,6 @@ type benchCmd struct {
 	Query      benchQueryCmd      `cmd:"" help:"Measure the benchmark queries, without a server."`
 	Load       loadCmd            `cmd:"" help:"Send events to a server as fast as it accepts them."`
 	Dashboards benchDashboardsCmd `cmd:"" help:"Measure dashboards and live metrics while events arrive."`
-	Run        benchRunCmd        `cmd:"" help:"Compare with ClickHouse, DuckDB and VictoriaLogs on the same data."`
-	Compare    compareCmd         `cmd:"" help:"Compare two reports of spoor bench run."`
 }
 
 type generateCmd struct {
@@ -376,110 +371,4 @@ func (c *loadCmd) Run(ctx context.Context, env *environment, g *globals) error {
 		return err
 	}
 	return r.FirstError
-}
-
-type benchRunCmd struct {
-	Events int64    `help:"Number of events, including duplicates." default:"10000000" placeholder:"N"`
-	Seed   uint64   `help:"Random seed. The default differs from other commands, so that nothing is tuned to the measured data." default:"2" placeholder:"S"`
-	Runs   int      `help:"Number of measured runs per query and system after one warm-up run; medians are reported." default:"7" placeholder:"N"`
-	Peers  string   `help:"Directory where make bench-peers installed the other systems. Missing ones are skipped." default:"bench/.peers" type:"path" placeholder:"DIR"`
-	Peer   []string `help:"Only this system: clickhouse, duckdb, victorialogs, or loop for hand-written Go loops. Can be repeated. none measures Spoor alone." placeholder:"NAME"`
-	Only   string   `help:"Only queries whose name contains this text." placeholder:"TEXT"`
-	Dir    string   `help:"Directory for temporary data; the system's default if omitted." type:"path" placeholder:"DIR"`
-	Memory byteSize `help:"Memory limit of the server." default:"1024MiB" placeholder:"SIZE"`
-
-	Live     bool          `help:"Measure Spoor as on a server that is never idle: without a final compaction, and while some events arrive."`
-	Patience time.Duration `help:"Skip further runs of a query if the first one takes longer than this." default:"60s"`
-
-	Page string `help:"Write the report as a page with a chart to this file." type:"path" default:"spoor-benchmark.html" placeholder:"FILE"`
-	Out  string `help:"Also write the report as JSON to this file." type:"path" placeholder:"FILE"`
-	JSON bool   `help:"Print the report as JSON." name:"json"`
-}
-
-// Help implements kong.HelpProvider.
-func (benchRunCmd) Help() string {
-	return examples("Loads the same file into a new server and into each other system, runs the same queries on all of them, and compares the results. A page shows the times, also where Spoor is slower. With other systems, it needs about 1 kB of disk and 400 bytes of memory per event. The exit code is 1 if results differ.",
-		"spoor bench run --events 1000000",
-		"spoor bench run --events 50000000 --peer none --out 50m.json",
-		"spoor bench run --out after.json && spoor bench compare before.json after.json")
-}
-
-// Run implements the command.
-func (c *benchRunCmd) Run(ctx context.Context, env *environment) error {
-	binary, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	wanted := c.Peer
-	if slices.Equal(wanted, []string{"none"}) {
-		wanted = []string{}
-	} else if len(wanted) == 0 {
-		wanted = nil
-	}
-	r, err := peers.Run(ctx, peers.Config{
-		Events: c.Events, Seed: c.Seed, Runs: c.Runs, Dir: c.Dir, Binary: binary, Version: build().Version,
-		Args: []string{"--memory", c.Memory.String()}, PeersDir: c.Peers,
-		Peers: wanted, Only: c.Only, Live: c.Live, Patience: c.Patience,
-		Progress: func(step string) { _, _ = fmt.Fprintln(env.Stderr, step+" ...") },
-	})
-	if err != nil {
-		return fmt.Errorf("bench run: %w", err)
-	}
-	text, err := json.MarshalIndent(r, "", "  ")
-	if err != nil {
-		return err
-	}
-	text = append(text, '\n')
-	if c.Out != "" {
-		if err := os.WriteFile(c.Out, text, 0o644); err != nil {
-			return err
-		}
-	}
-	if err := c.writePage(r); err != nil {
-		return err
-	}
-	if c.JSON {
-		_, err = env.Stdout.Write(text)
-	} else if err = r.WriteTable(env.Stdout); err == nil {
-		_, err = fmt.Fprintf(env.Stdout, "\nThe page is %s\n", c.Page)
-	}
-	if err == nil && !r.Equal() {
-		err = errors.New("answers differ")
-	}
-	return err
-}
-
-func (c *benchRunCmd) writePage(r *peers.Report) (err error) {
-	f, err := os.Create(c.Page)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	return r.WritePage(f)
-}
-
-type compareCmd struct {
-	Before string `arg:"" help:"Report of the earlier run." type:"existingfile"`
-	After  string `arg:"" help:"Report of the later run." type:"existingfile"`
-}
-
-// Help implements kong.HelpProvider.
-func (compareCmd) Help() string {
-	return examples("Prints each measurement of both reports and the ratio of the later to the earlier one.",
-		"spoor bench compare before.json after.json")
-}
-
-// Run implements the command.
-func (c *compareCmd) Run(env *environment) error {
-	var reports [2]peers.Report
-	for i, name := range []string{c.Before, c.After} {
-		text, err := os.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		if err := json.Unmarshal(text, &reports[i]); err != nil {
-			return fmt.Errorf("read report %s: %w", name, err)
-		}
-	}
-	return peers.Compare(env.Stdout, &reports[0], &reports[1])
 }
