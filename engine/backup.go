@@ -456,6 +456,23 @@ func (c *copier) sum(ctx context.Context, fsys vfs.FS, name string, n int64, w i
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
+// BackupDocuments returns the documents of a kind in a backup.
+func BackupDocuments(fsys vfs.FS, dir, kind string) ([]Document, error) {
+	m, err := readManifest(fsys, dir)
+	if err != nil || m.Documents == "" {
+		return nil, err
+	}
+	documents := NewDocumentStore()
+	b, err := vfs.ReadFile(fsys, path.Join(dir, m.Documents))
+	if err == nil {
+		err = documents.Unmarshal(b)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the documents of %s: %w", dir, err)
+	}
+	return documents.List(kind), nil
+}
+
 // Restore copies a backup to an empty directory, compares every byte with its checksum, and
 // verifies the new store. A new log must continue after the report's AppliedIndex, which can be higher than that of the backup.
 func Restore(ctx context.Context, src vfs.FS, srcDir string, dst vfs.FS, dstDir string,

@@ -25,8 +25,8 @@ type Maintenance interface {
 	Flush(ctx context.Context) error
 	// Compact merges segments and removes earlier entries from the log.
 	Compact(ctx context.Context) error
-	// Backup writes a backup to the subdirectory name of the backup directory, or returns ErrNoBackupDir.
-	Backup(ctx context.Context, name string, progress engine.Progress) (*engine.BackupReport, error)
+	// Backup writes a backup, in the default project of all projects, to the subdirectory name of the backup directory, or returns ErrNoBackupDir.
+	Backup(ctx context.Context, name string, progress engine.Progress) (*datadir.BackupReport, error)
 }
 
 // Checks reads the files of this node.

@@ -88,12 +88,12 @@ type slowBackend struct {
 	end   chan error
 }
 
-func (b *slowBackend) Backup(ctx context.Context, name string, progress engine.Progress) (*engine.BackupReport, error) {
+func (b *slowBackend) Backup(ctx context.Context, name string, progress engine.Progress) (*datadir.BackupReport, error) {
 	progress(3, 7)
 	b.begun <- name
 	select {
 	case err := <-b.end:
-		return &engine.BackupReport{Files: 5}, err
+		return &datadir.BackupReport{BackupReport: engine.BackupReport{Files: 5}}, err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -126,7 +126,7 @@ func TestABackupReportsProgressAndRunsAlone(t *testing.T) {
 		r := reply{resp.StatusCode, resp.Header, rest}
 		require.Equal(t, 200, r.status)
 		var end struct {
-			Result *engine.BackupReport
+			Result *datadir.BackupReport
 			Error  *struct{ Code, Message string }
 		}
 		r.lastLine(t, &end)

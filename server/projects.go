@@ -12,6 +12,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
 
+	"spoor/cluster/datadir"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
 )
@@ -20,7 +21,7 @@ import (
 // project. So nothing of one project can be in a result, cache or log of another. They share only the members.
 
 const (
-	projectDocument = "project"
+	projectDocument = datadir.ProjectKind
 	projectPath     = "/p/"
 	// MaxProjects is how many projects there can be besides the default one.
 	MaxProjects = 20

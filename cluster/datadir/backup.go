@@ -33,14 +33,8 @@ type Options struct {
 
 const closeTime = time.Minute
 
-// Backup applies the rest of the log to the store, without starting a server, and writes a backup
-// of the store to a directory (see engine.DB.Backup).
-func Backup(ctx context.Context, o Options, to string,
-	progress engine.Progress,
-) (report *engine.BackupReport, err error) {
-	if o.FS == nil {
-		o.FS = vfs.OS()
-	}
+// backUpStopped applies the rest of the log to the store, without starting a server, and writes a backup of the store.
+func backUpStopped(ctx context.Context, o Options, backups Backups, name string, progress engine.Progress) (report *engine.BackupReport, err error) {
 	store, backup, err := storeOf(o.FS, o.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("back up: %w", err)
@@ -65,8 +59,7 @@ func Backup(ctx context.Context, o Options, to string,
 	if err := node.WaitReady(ctx); err != nil {
 		return nil, fmt.Errorf("back up: %w", err)
 	}
-	backups := Backups{FS: o.FS, DataDir: o.Dir, Dir: filepath.Dir(to)}
-	return backups.Write(ctx, db, filepath.Base(to), nil, progress)
+	return backups.Write(ctx, db, name, nil, progress)
 }
 
 // Restored is the result of Restore.
@@ -118,6 +111,9 @@ type Backups struct {
 	Dir     string
 	// KeysDir has the keys of the files of new backups, a file for each backup. "": they are encrypted like the data directory.
 	KeysDir string
+
+	server  *Backups // those of the default project, in other projects; see ForProject
+	project string
 }
 
 // KeysSuffix follows the name of a backup in the name of the file with its keys.
@@ -170,12 +166,12 @@ func openExisting(ctx context.Context, dir string, master encrypted.Master) (vfs
 
 // Open returns the file system of a backup, which may not exist yet. keys are nil if they are not in KeysDir.
 func (b *Backups) Open(name string) (fsys vfs.FS, keys *encrypted.FileKeys, err error) {
-	if b.KeysDir == "" {
-		return b.FS, nil, hasKeys(onDisk(b.FS), filepath.Join(b.Dir, name))
+	if !b.keepsKeysApart(name) {
+		return b.FS, nil, hasKeys(onDisk(b.FS), b.Path(name))
 	}
 	_, err = b.FS.Stat(b.keysFile(name))
 	if errors.Is(err, fs.ErrNotExist) {
-		_, err = b.FS.Stat(filepath.Join(b.Dir, name, manifestName))
+		_, err = b.FS.Stat(filepath.Join(b.Path(name), manifestName))
 		if err == nil { // from before there were such keys
 			return b.FS, nil, nil
 		}
@@ -184,7 +180,7 @@ func (b *Backups) Open(name string) (fsys vfs.FS, keys *encrypted.FileKeys, err 
 		}
 	}
 	if err == nil {
-		err = shareKeys(b.FS, b.DataDir, b.KeysDir)
+		err = shareKeys(b.FS, b.DataDir, filepath.Dir(b.keysFile(name)))
 	}
 	if err == nil {
 		keys, err = encrypted.OpenFileKeys(b.FS, b.keysFile(name))
@@ -205,11 +201,14 @@ func onDisk(fsys vfs.FS) vfs.FS {
 
 // Write writes a backup of an open store, which has applied the deletions.
 func (b *Backups) Write(ctx context.Context, db *engine.DB, name string, deletions []*journal.Entry, progress engine.Progress) (*engine.BackupReport, error) {
+	if err := b.dropPredecessor(db, name); err != nil {
+		return nil, err
+	}
 	fsys, _, err := b.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	to := filepath.Join(b.Dir, name)
+	to := b.Path(name)
 	report, err := db.BackupWith(ctx, fsys, to, engine.BackupOptions{
 		Erased:   erasureOf(deletions),
 		Prepare:  func() error { return copyKeys(fsys, b.DataDir, to) },
@@ -222,24 +221,30 @@ func (b *Backups) Write(ctx context.Context, db *engine.DB, name string, deletio
 }
 
 // Names returns the names of the backups, also of those that are not complete.
-func (b *Backups) Names() (names []string, err error) {
-	entries, err := b.FS.ReadDir(b.Dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+func (b *Backups) Names() ([]string, error) {
+	names, err := b.namesIn(b.Dir, "")
+	if err != nil || b.server == nil {
+		return names, err
 	}
-	if err != nil {
+	parts, err := b.namesIn(b.server.Dir, PartName(""))
+	return append(names, parts...), err
+}
+
+func (b *Backups) namesIn(dir, prefix string) (names []string, err error) {
+	entries, err := b.FS.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	for _, d := range entries {
 		if !d.IsDir() || d.Name() == JournalDir || d.Name() == ProjectsDir {
 			continue
 		}
-		files, err := b.FS.ReadDir(filepath.Join(b.Dir, d.Name()))
-		if err != nil {
+		files, err := b.FS.ReadDir(b.Path(prefix + d.Name()))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 		if slices.ContainsFunc(files, func(f fs.DirEntry) bool { return f.Name() == manifestName || filepath.Ext(f.Name()) == ".seg" }) {
-			names = append(names, d.Name())
+			names = append(names, prefix+d.Name())
 		}
 	}
 	return names, nil
@@ -247,7 +252,7 @@ func (b *Backups) Names() (names []string, err error) {
 
 // WrittenAt returns when a backup was made, or changed.
 func (b *Backups) WrittenAt(name string) (time.Time, error) {
-	info, err := b.FS.Stat(filepath.Join(b.Dir, name, manifestName))
+	info, err := b.FS.Stat(filepath.Join(b.Path(name), manifestName))
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -260,7 +265,7 @@ func (b *Backups) Erased(db *engine.DB, name string) (*engine.BackupErasure, err
 	if err != nil {
 		return nil, err
 	}
-	return db.ErasedIn(fsys, filepath.Join(b.Dir, name))
+	return db.ErasedIn(fsys, b.Path(name))
 }
 
 // Erase removes the data of deletions from the files of a backup of db. It does nothing if that was done before for the same entries.
@@ -274,7 +279,7 @@ func (b *Backups) Erase(ctx context.Context, db *engine.DB, name string, entries
 	if err != nil {
 		return nil, err
 	}
-	dir := filepath.Join(b.Dir, name)
+	dir := b.Path(name)
 	done, err := eraseBackup(ctx, db, fsys, b.DataDir, dir, entries, after)
 	if err != nil {
 		return nil, err
@@ -290,16 +295,23 @@ func (b *Backups) ForgetRemoved(entries []*journal.Entry) error {
 	if b.KeysDir == "" || len(entries) == 0 {
 		return nil
 	}
-	files, err := b.FS.ReadDir(b.KeysDir)
+	if err := b.forgetRemoved("", entries); err != nil || b.server == nil {
+		return err
+	}
+	return b.forgetRemoved(PartName(""), entries)
+}
+
+func (b *Backups) forgetRemoved(prefix string, entries []*journal.Entry) error {
+	files, err := b.FS.ReadDir(filepath.Join(b.KeysDir, prefix))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, d := range files {
-		name, isKeys := strings.CutSuffix(d.Name(), KeysSuffix)
+		name, isKeys := strings.CutSuffix(prefix+d.Name(), KeysSuffix)
 		if !isKeys {
 			continue
 		}
-		if _, err := b.FS.Stat(filepath.Join(b.Dir, name)); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := b.FS.Stat(b.Path(name)); !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		keys, err := encrypted.OpenFileKeys(b.FS, b.keysFile(name))

@@ -212,7 +212,7 @@ func TestARestoredNodeServesTheSameAndGoesOnBehindTheBackup(t *testing.T) {
 	dir, served := killed(t)
 	to := filepath.Join(t.TempDir(), "backup")
 	options := datadir.Options{Dir: dir, NodeID: "n1", OnFatal: func(err error) { t.Errorf("fatal: %v", err) }}
-	report, err := datadir.Backup(ctx, options, to, nil)
+	report, err := datadir.Backup(ctx, options, nil, to, nil)
 	require.NoError(t, err)
 	require.Positive(t, report.Linked)
 	checked := verify(t, to)
@@ -255,9 +255,9 @@ func TestABackupIsRepeatedIntoItsDirectoryAndHealsItsDamage(t *testing.T) {
 	dir, _ := killed(t)
 	options := datadir.Options{Dir: dir, NodeID: "n1", OnFatal: func(err error) { t.Errorf("fatal: %v", err) }}
 	to := filepath.Join(t.TempDir(), "backup")
-	_, err := datadir.Backup(ctx, options, to, nil)
+	_, err := datadir.Backup(ctx, options, nil, to, nil)
 	require.NoError(t, err)
-	again, err := datadir.Backup(ctx, options, to, nil)
+	again, err := datadir.Backup(ctx, options, nil, to, nil)
 	require.NoError(t, err)
 	require.Equal(t, again.Files, again.Reused)
 
@@ -273,7 +273,7 @@ func TestABackupIsRepeatedIntoItsDirectoryAndHealsItsDamage(t *testing.T) {
 	require.ErrorContains(t, err, segments[0])
 	require.Error(t, verify(t, to).Err())
 
-	again, err = datadir.Backup(ctx, options, to, nil)
+	again, err = datadir.Backup(ctx, options, nil, to, nil)
 	require.NoError(t, err)
 	require.Equal(t, again.Files-1, again.Reused)
 	require.NoError(t, verify(t, to).Err())
@@ -290,7 +290,7 @@ func TestADamagedStoreIsNotBackedUp(t *testing.T) {
 	b[40] ^= 1
 	require.NoError(t, os.WriteFile(segments[0], b, 0o600))
 	options := datadir.Options{Dir: dir, NodeID: "n1", OnFatal: func(err error) { t.Errorf("fatal: %v", err) }}
-	_, err = datadir.Backup(ctx, options, filepath.Join(t.TempDir(), "backup"), nil)
+	_, err = datadir.Backup(ctx, options, nil, filepath.Join(t.TempDir(), "backup"), nil)
 	require.ErrorIs(t, err, engine.ErrDamaged)
 	require.ErrorContains(t, err, segments[0])
 }

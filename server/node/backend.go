@@ -302,15 +302,11 @@ func (b *Backend) Compact(ctx context.Context) error {
 }
 
 // Backup implements server.Maintenance.
-func (b *Backend) Backup(ctx context.Context, name string, progress engine.Progress) (*engine.BackupReport, error) {
+func (b *Backend) Backup(ctx context.Context, name string, progress engine.Progress) (*datadir.BackupReport, error) {
 	if b.backups == nil {
 		return nil, server.ErrNoBackupDir
 	}
-	report, err := b.backups.write(ctx, name, progress)
-	if err == nil {
-		b.repairJournal(ctx)
-	}
-	return report, err
+	return b.backups.writeAll(ctx, name, progress)
 }
 
 // Verify implements server.Checks.

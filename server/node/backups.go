@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -38,6 +37,7 @@ type backupErasures struct {
 	files  datadir.Backups
 	within time.Duration // see Config.EraseWithin
 	log    *slog.Logger
+	others *projects // nil outside the default project
 
 	round sync.Mutex // held while backups are changed
 
@@ -223,12 +223,32 @@ func (e *backupErasures) begin(ctx context.Context, name string) (work context.C
 	}
 }
 
-// write writes a backup.
+// writeAll writes a backup, with the parts of all other projects if this is the default one.
+func (e *backupErasures) writeAll(ctx context.Context, name string, progress engine.Progress) (*datadir.BackupReport, error) {
+	own, err := e.write(ctx, name, progress)
+	if err != nil {
+		return nil, err
+	}
+	report := &datadir.BackupReport{BackupReport: *own}
+	if e.others == nil {
+		return report, nil
+	}
+	var projects []string
+	for _, d := range e.back.db.Documents(datadir.ProjectKind) {
+		projects = append(projects, d.Name)
+	}
+	return report, e.files.AddProjects(name, projects, report, func(project string) (*engine.BackupReport, error) {
+		return e.others.backUp(ctx, project, name, progress)
+	})
+}
+
+// write writes a backup of this project.
 func (e *backupErasures) write(ctx context.Context, name string, progress engine.Progress) (*engine.BackupReport, error) {
 	report, err := e.writeReserved(ctx, name, progress)
 	if err != nil {
 		return nil, err
 	}
+	defer e.back.repairJournal(ctx)
 	// Copies of the backup must not depend on keys that are deleted soon.
 	isUrgent := e.files.KeysDir != ""
 	if isUrgent {
@@ -302,7 +322,7 @@ func (e *backupErasures) check() health.Check {
 		case s.problem != "":
 			c.Status = health.Warning
 			c.Message = "deletions cannot reach a backup: " + s.problem
-			c.Fix = "Delete " + filepath.Join(e.files.Dir, s.name) + " if you do not need it, or move it out of the directory for backups."
+			c.Fix = "Delete " + e.files.Path(s.name) + " if you do not need it, or move it out of the directory for backups."
 			return c
 		case len(s.left) > 0:
 			c.Status = health.Warning

@@ -52,7 +52,7 @@ func TestADeletedPersonLeavesTheBackups(t *testing.T) {
 			})
 			run(t, cfg, func(url string) {
 				require.Contains(t, request(t, http.MethodPut, url+"/api/projects/staging", "{}"), "staging")
-				for _, url := range []string{url, url + "/p/staging"} {
+				for _, url := range []string{url + "/p/staging", url} {
 					require.Contains(t, post(t, url+"/api/events/batch", `[
 						{"eventName":"buy","userId":"ada-lovelace","anonymousId":"ada-phone","properties":{"price":5,"mail":"ada@shop.example"}},
 						{"eventName":"buy","userId":"bob","properties":{"price":7,"plan":"pro"}}, {"eventName":"odd","userId":"bob","properties":{"price":1}}]`), `"accepted":3`)
@@ -63,17 +63,18 @@ func TestADeletedPersonLeavesTheBackups(t *testing.T) {
 					require.Contains(t, post(t, url+"/api/admin/backup", `{"name":"tuesday"}`), `"files"`)
 				}
 				person := []string{"ada-lovelace", "ada-phone", "ada@shop.example", "Ada King"}
-				backups := []string{"monday", "tuesday", "projects/staging/monday"}
+				backups := []string{"monday", "tuesday", "projects/staging/monday", "monday/projects/staging"}
 				for _, backup := range backups {
 					require.GreaterOrEqual(t, inBackup(t, cfg, backup, person...), 4)
 				}
-				for _, url := range []string{url, url + "/p/staging"} {
+				// The project has its own two backups, and its parts of those of the server.
+				for url, count := range map[string]string{url: "2", url + "/p/staging": "4"} {
 					eraseUser(t, url, "person", "ada-lovelace")
-					require.Contains(t, get(t, url+"/api/erasures"), `"backupsLeft":2`)
-					require.Contains(t, get(t, url+"/api/admin/doctor"), "deleted data is gone from 0 of 2 backups")
+					require.Contains(t, get(t, url+"/api/erasures"), `"backupsLeft":`+count)
+					require.Contains(t, get(t, url+"/api/admin/doctor"), "deleted data is gone from 0 of "+count+" backups")
 					require.Contains(t, post(t, url+"/api/admin/compact", ""), "true")
 					require.Contains(t, get(t, url+"/api/erasures"), `"backupsLeft":0`)
-					require.Contains(t, get(t, url+"/api/admin/doctor"), "deleted data is gone from 2 of 2 backups")
+					require.Contains(t, get(t, url+"/api/admin/doctor"), "deleted data is gone from "+count+" of "+count+" backups")
 				}
 				for _, backup := range backups {
 					require.Zero(t, inBackup(t, cfg, backup, person...), backup)

@@ -139,7 +139,11 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.backend.FS = fsys
 	n.backend.DataDir = cfg.DataDir
 	if cfg.BackupDir != "" {
-		n.backend.KeepBackups(datadir.Backups{Dir: cfg.BackupDir, KeysDir: cfg.BackupKeys}, cfg.EraseWithin, n.log)
+		backups := datadir.Backups{Dir: cfg.BackupDir, KeysDir: cfg.BackupKeys}
+		if cfg.project != nil {
+			backups = backups.ForProject(cfg.project.name)
+		}
+		n.backend.KeepBackups(backups, cfg.EraseWithin, n.log)
 	}
 	n.backend.CheckVersion = n.raft.CheckVersion
 	n.archive = cfg.Archive.open(cfg, fsys, n.backend)
@@ -148,6 +152,9 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.project == nil {
 		n.others = &projects{node: n, running: map[string]*project{}}
 		options.Projects = n.others
+		if n.backend.backups != nil {
+			n.backend.backups.others = n.others
+		}
 	}
 	n.server = server.New(n.backend.Parts(), options)
 	if cfg.project != nil {

@@ -74,12 +74,6 @@ func (p *projects) set(name string, to *project) {
 func (p *projects) config(name string, group logstore.ClusterID) (cfg Config, err error) {
 	cfg = p.node.cfg
 	cfg.DataDir = filepath.Join(cfg.DataDir, datadir.ProjectsDir, name)
-	if cfg.BackupDir != "" {
-		cfg.BackupDir = filepath.Join(cfg.BackupDir, datadir.ProjectsDir, name)
-	}
-	if cfg.BackupKeys != "" {
-		cfg.BackupKeys = filepath.Join(cfg.BackupKeys, datadir.ProjectsDir, name)
-	}
 	cfg.Logger = cfg.Logger.With("project", name)
 	cfg.MemoryBytes = max(minProjectMemory, cfg.MemoryBytes/projectMemoryShare)
 	if cfg.Archive, err = cfg.Archive.ofProject(name); err != nil {

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"spoor/cluster/datadir"
@@ -30,7 +32,7 @@ type backupCmd struct {
 
 // Help implements kong.HelpProvider.
 func (backupCmd) Help() string {
-	return examples("A backup is a consistent snapshot, taken while events arrive. Repeat it into the same directory to copy only new files. Files on the same disk are shared with the data through hard links, so copy the directory to another machine. New files are verified; if one is corrupt, the backup fails.",
+	return examples("A backup has a consistent snapshot of each project, taken while events arrive. Repeat it into the same directory to copy only new files. Files on the same disk are shared with the data through hard links, so copy the directory to another machine. New files are verified; if one is corrupt, the backup fails.",
 		"spoor serve --backup-dir /backups        # on the server",
 		"spoor backup --to monday                 # writes /backups/monday on the server",
 		"spoor backup --data ./data --to /backups/monday",
@@ -40,21 +42,9 @@ func (backupCmd) Help() string {
 // Run implements the command.
 func (c *backupCmd) Run(ctx context.Context, env *environment, g *globals) error {
 	told, hide := shareBar(env)
-	report, err := &engine.BackupReport{}, error(nil)
+	report, err := &datadir.BackupReport{}, error(nil)
 	if c.Data != "" {
-		fsys, ferr := c.open(ctx, c.Data)
-		if ferr != nil {
-			return ferr
-		}
-		report, err = datadir.Backup(ctx, datadir.Options{
-			FS:  fsys,
-			Dir: c.Data, NodeID: c.NodeID, Logger: slog.New(slog.NewTextHandler(env.Stderr,
-				&slog.HandlerOptions{Level: slog.LevelWarn})),
-			OnFatal: func(err error) {
-				_, _ = fmt.Fprintln(env.Stderr, "spoor:", err)
-				os.Exit(exitFailed)
-			},
-		}, c.To, told)
+		report, err = c.backUpStopped(ctx, env, told)
 	} else {
 		err = operate(ctx, g, "/api/admin/backup", map[string]string{"name": c.To}, told, report)
 	}
@@ -65,10 +55,39 @@ func (c *backupCmd) Run(ctx context.Context, env *environment, g *globals) error
 	if c.JSON {
 		return json.NewEncoder(env.Stdout).Encode(report)
 	}
-	_, err = fmt.Fprintf(env.Stdout, "Backup %s: %s bytes in %d files (%d copied, %d hard-linked, %d unchanged), up to log entry %d\n",
-		c.To, render.Count(report.Bytes), report.Files, report.Copied, report.Linked, report.Reused,
-		report.AppliedIndex)
+	_, err = fmt.Fprintf(env.Stdout, "Backup %s: %s\n", c.To, describeBackup(&report.BackupReport))
+	for _, project := range slices.Sorted(maps.Keys(report.Projects)) {
+		_, err = fmt.Fprintf(env.Stdout, "  with project %s: %s\n", project, describeBackup(report.Projects[project]))
+	}
 	return err
+}
+
+func describeBackup(r *engine.BackupReport) string {
+	return fmt.Sprintf("%s bytes in %d files (%d copied, %d hard-linked, %d unchanged), up to log entry %d",
+		render.Count(r.Bytes), r.Files, r.Copied, r.Linked, r.Reused, r.AppliedIndex)
+}
+
+func (c *backupCmd) backUpStopped(ctx context.Context, env *environment, told engine.Progress) (*datadir.BackupReport, error) {
+	master, err := c.master()
+	if err != nil {
+		return nil, err
+	}
+	fsys, err := c.open(ctx, c.Data)
+	if err != nil {
+		return nil, err
+	}
+	return datadir.Backup(ctx, stoppedNode(env, fsys, c.Data, c.NodeID, slog.LevelWarn), master, c.To, told)
+}
+
+// stoppedNode returns the options to open a data directory without a server.
+func stoppedNode(env *environment, fsys vfs.FS, dir, nodeID string, level slog.Level) datadir.Options {
+	return datadir.Options{
+		FS: fsys, Dir: dir, NodeID: nodeID, Logger: slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: level})),
+		OnFatal: func(err error) {
+			_, _ = fmt.Fprintln(env.Stderr, "spoor:", err)
+			os.Exit(exitFailed)
+		},
+	}
 }
 
 type restoreCmd struct {
@@ -80,72 +99,126 @@ type restoreCmd struct {
 	Deletions    string `help:"Journal of deletions to repeat, so that nobody who was deleted after the backup comes back. Default: the one that the server has written next to its backups." type:"path" placeholder:"FILE"`
 	DeletionsKey string `help:"Public key of the journal, if another server than that of the backup has signed it." placeholder:"KEY"`
 
+	ProjectDeletions map[string]string `help:"The same as --deletions for another project. Can be repeated." placeholder:"PROJECT=FILE"`
+
 	backupKeysFlag  `embed:""`
 	encryptionFlags `embed:""`
+
+	project string // "" for the default one
 }
 
 // Help implements kong.HelpProvider.
 func (restoreCmd) Help() string {
-	return examples("Copies a backup, compares every byte with its checksums, starts a new log and verifies the result. Then it repeats the deletions since the backup. Events that arrived after the backup are not included. Send them again if you can: stored events count as duplicates.",
+	return examples("Copies a backup with all its projects, compares every byte with its checksums, starts a new log and verifies the result. Then it repeats the deletions since the backup. Events that arrived after the backup are not included. Send them again if you can: stored events count as duplicates.",
 		"spoor restore --from /backups/monday --data ./restored",
 		"spoor serve --data ./restored")
 }
 
+// restoreReport is the output of --json.
+type restoreReport struct {
+	*datadir.Restored
+	Deletions *journal.Repeated         `json:"deletions"` // null without a journal
+	Projects  map[string]*restoreReport `json:"projects,omitempty"`
+	Missing   []string                  `json:"missing_projects,omitempty"`
+
+	projects []string // that the backup names
+}
+
 // Run implements the command.
 func (c *restoreCmd) Run(ctx context.Context, env *environment) error {
-	backup, err := c.openBackup(ctx, c.From, &c.encryptionFlags)
+	report, err := c.restore(ctx, env, filepath.Dir(c.From))
 	if err != nil {
 		return err
+	}
+	for _, project := range report.projects {
+		part := *c
+		if part.From, part.BackupKeys = datadir.FindPart(c.From, c.BackupKeys, project); part.From == "" {
+			report.Missing = append(report.Missing, project)
+			continue
+		}
+		part.Data = filepath.Join(c.Data, datadir.ProjectsDir, project)
+		part.Deletions = c.ProjectDeletions[project]
+		part.project = project
+		if report.Projects[project], err = part.restore(ctx, env, filepath.Join(filepath.Dir(c.From), datadir.ProjectsDir, project)); err != nil {
+			return fmt.Errorf("%s is not complete, so do not use it: project %s: %w", c.Data, project, err)
+		}
+	}
+	if c.JSON {
+		err = json.NewEncoder(env.Stdout).Encode(report)
+	} else {
+		for _, project := range slices.Sorted(maps.Keys(report.Projects)) {
+			fmt.Fprintf(env.Stdout, "Project %s: %s\n", project, report.Projects[project])
+		}
+		_, err = fmt.Fprintf(env.Stdout, "%s Start the server: spoor serve --data %s%s\n", report, c.Data, nodeFlag(c.NodeID))
+	}
+	for _, project := range report.Missing {
+		fmt.Fprintf(env.Stderr, "%s. It starts empty, unless you first restore another backup of it with --data %s\n",
+			lacksProject(project), filepath.Join(c.Data, datadir.ProjectsDir, project))
+	}
+	return err
+}
+
+func lacksProject(name string) string { return "WARNING: the backup does not have the project " + name }
+
+func (r *restoreReport) String() (s string) {
+	if d := r.Deletions; d != nil && d.Requests > 0 {
+		s += fmt.Sprintf("Repeated %s from after the backup, which still had data of %s.\n",
+			countOf(int64(d.Requests), "deletion"), countOf(int64(d.Users), "user"))
+	}
+	if d := r.Deletions; d != nil && len(d.Left) > 0 {
+		s += fmt.Sprintf("These requests could not be repeated; do it yourself after the start: %s\n", strings.Join(d.Left, ", "))
+	}
+	return s + fmt.Sprintf("Restored and verified %s events (%s bytes in %d files, up to log entry %d).",
+		render.Count(r.Verified.Rows), render.Count(r.Bytes), r.Files, r.AppliedIndex)
+}
+
+// restore restores one project, whose journal of deletions is below backupDir by default.
+func (c *restoreCmd) restore(ctx context.Context, env *environment, backupDir string) (*restoreReport, error) {
+	backup, err := c.openBackup(ctx, c.From, &c.encryptionFlags)
+	if err != nil {
+		return nil, err
 	}
 	fsys := backup
 	if files, _ := os.ReadDir(c.Data); c.BackupKeys != "" && len(files) == 0 { // the data directory has keys of its own
 		master, err := c.master()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if fsys, err = datadir.OpenFS(ctx, c.Data, master); err != nil {
-			return err
+			return nil, err
 		}
 	}
+	report := &restoreReport{Projects: map[string]*restoreReport{}}
 	told, hide := shareBar(env)
-	restored, err := datadir.RestoreTo(ctx, backup, c.From, fsys, c.Data, c.NodeID, told)
+	report.Restored, err = datadir.RestoreTo(ctx, backup, c.From, fsys, c.Data, c.NodeID, told)
 	hide()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	repeated, err := c.repeatDeletions(ctx, env)
-	if err != nil {
-		return fmt.Errorf("the data is restored, but without the deletions since the backup, so do not use it: %w", err)
+	if report.projects, err = datadir.ProjectNames(backup, c.From); err != nil {
+		return nil, err
 	}
-	if c.JSON {
-		return json.NewEncoder(env.Stdout).Encode(struct {
-			*datadir.Restored
-			Deletions *journal.Repeated `json:"deletions"` // null without a journal
-		}{restored, repeated})
-	}
-	if repeated != nil && repeated.Requests > 0 {
-		_, err = fmt.Fprintf(env.Stdout, "Repeated %s from after the backup, which still had data of %s.\n",
-			countOf(int64(repeated.Requests), "deletion"), countOf(int64(repeated.Users), "user"))
-	}
-	if err == nil && repeated != nil && len(repeated.Left) > 0 {
-		_, err = fmt.Fprintf(env.Stdout, "These requests could not be repeated; do it yourself after the start: %s\n", strings.Join(repeated.Left, ", "))
+	report.Deletions, err = c.repeatDeletions(ctx, env, backupDir)
+	if errors.Is(err, datadir.ErrOtherServer) && c.project != "" && c.Deletions == "" {
+		_, err = fmt.Fprintf(env.Stderr, "WARNING: the journal of deletions in %s is that of a later project with the same name. Users who were deleted from project %s after the backup are back: delete them again.\n", backupDir, c.project)
 	}
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("the data is restored, but without the deletions since the backup, so do not use it: %w", err)
 	}
-	_, err = fmt.Fprintf(env.Stdout, "Restored and verified %s events (%s bytes in %d files, up to log entry %d). Start the server: spoor serve --data %s%s\n",
-		render.Count(restored.Verified.Rows), render.Count(restored.Bytes), restored.Files, restored.AppliedIndex,
-		c.Data, nodeFlag(c.NodeID))
-	return err
+	return report, nil
 }
 
 // repeatDeletions returns nil if there is no journal.
-func (c *restoreCmd) repeatDeletions(ctx context.Context, env *environment) (*journal.Repeated, error) {
+func (c *restoreCmd) repeatDeletions(ctx context.Context, env *environment, backupDir string) (*journal.Repeated, error) {
 	name := c.Deletions
 	if name == "" {
-		name = filepath.Join(filepath.Dir(c.From), datadir.JournalDir, datadir.JournalFile)
+		name = filepath.Join(backupDir, datadir.JournalDir, datadir.JournalFile)
 		if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
-			_, err := fmt.Fprintf(env.Stderr, "There is no journal of deletions in %s. Users who were deleted after the backup are back: restore again with --deletions, or delete them again.\n", filepath.Dir(name))
+			flag := "--deletions"
+			if c.project != "" {
+				flag = "--project-deletions"
+			}
+			_, err := fmt.Fprintf(env.Stderr, "There is no journal of deletions in %s. Users who were deleted after the backup are back: restore again with %s, or delete them again.\n", filepath.Dir(name), flag)
 			return nil, err
 		}
 	}
@@ -165,13 +238,7 @@ func (c *restoreCmd) repeatDeletions(ctx context.Context, env *environment) (*jo
 	if err != nil {
 		return nil, err
 	}
-	return datadir.RepeatDeletions(ctx, datadir.Options{
-		FS: fsys, Dir: c.Data, NodeID: c.NodeID, Logger: slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
-		OnFatal: func(err error) {
-			_, _ = fmt.Fprintln(env.Stderr, "spoor:", err)
-			os.Exit(exitFailed)
-		},
-	}, text, trusted)
+	return datadir.RepeatDeletions(ctx, stoppedNode(env, fsys, c.Data, c.NodeID, slog.LevelError), text, trusted)
 }
 
 func nodeFlag(id string) string {

@@ -5,14 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"path/filepath"
 
 	"spoor/cluster/datadir"
-	"spoor/internal/vfs"
+	"spoor/engine"
 	"spoor/tools/internal/render"
 )
 
 type verifyCmd struct {
-	Data string   `help:"Check this data directory or backup. No server may be using it. By default the server checks its own data." type:"path" placeholder:"DIR"`
+	Data string   `help:"Check this data directory or backup, with all its projects. No server may be using it. By default the server checks its own data." type:"path" placeholder:"DIR"`
 	Grep []string `help:"Instead of checking, search all stored data for this text, to prove that it was deleted. Can be repeated." sep:"none" placeholder:"TEXT"`
 	JSON bool     `help:"Print JSON." name:"json"`
 
@@ -39,10 +40,7 @@ func (c *verifyCmd) Run(ctx context.Context, env *environment, g *globals) error
 	told, hide := shareBar(env)
 	report, err := &datadir.Report{}, error(nil)
 	if c.Data != "" {
-		var fsys vfs.FS
-		if fsys, err = c.openBackup(ctx, c.Data, &c.encryptionFlags); err == nil {
-			report, err = datadir.Verify(ctx, fsys, c.Data, told)
-		}
+		report, err = c.verifyStopped(ctx, told)
 	} else {
 		err = operate(ctx, g, "/api/admin/verify", nil, told, report)
 		report.Dir = g.Server
@@ -61,6 +59,91 @@ func (c *verifyCmd) Run(ctx context.Context, env *environment, g *globals) error
 		return errReported
 	}
 	return err
+}
+
+// project returns the command for a project in the directory.
+func (c *verifyCmd) project(name string) *verifyCmd {
+	part := *c
+	part.Data, part.BackupKeys = datadir.FindPart(c.Data, c.BackupKeys, name)
+	if own := filepath.Join(c.Data, datadir.ProjectsDir, name); part.Data != own {
+		part.Data, part.BackupKeys = own, "" // of a data directory
+	}
+	return &part
+}
+
+// verifyStopped checks a directory with all its projects, and adds up the reports.
+func (c *verifyCmd) verifyStopped(ctx context.Context, told engine.Progress) (*datadir.Report, error) {
+	fsys, err := c.openBackup(ctx, c.Data, &c.encryptionFlags)
+	if err != nil {
+		return nil, err
+	}
+	report, err := datadir.Verify(ctx, fsys, c.Data, told)
+	if err != nil {
+		return nil, err
+	}
+	dirs, err := datadir.Projects(c.Data)
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range dirs {
+		prefix := datadir.ProjectsDir + "/" + filepath.Base(dir) + "/"
+		part, err := c.project(filepath.Base(dir)).verifyStopped(ctx, told)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range part.Problems {
+			report.Problems = append(report.Problems, engine.Problem{File: prefix + p.File, Text: p.Text})
+		}
+		for _, note := range part.Notes {
+			report.Notes = append(report.Notes, prefix+": "+note)
+		}
+		report.More += part.More
+		report.Files += part.Files
+		report.Bytes += part.Bytes
+		report.Rows += part.Rows
+		report.Persons += part.Persons
+		report.Documents += part.Documents
+	}
+	if !report.Backup || len(report.Problems) > 0 {
+		return report, nil
+	}
+	projects, err := datadir.ProjectNames(fsys, c.Data)
+	for _, name := range projects {
+		if dir, _ := datadir.FindPart(c.Data, "", name); dir == "" {
+			report.Notes = append(report.Notes, lacksProject(name))
+		}
+	}
+	return report, err
+}
+
+// grepStopped searches a directory with all its projects, also deleted ones.
+func (c *verifyCmd) grepStopped(ctx context.Context, told engine.Progress) (*datadir.Found, error) {
+	fsys, err := c.openBackup(ctx, c.Data, &c.encryptionFlags)
+	if err != nil {
+		return nil, err
+	}
+	found, err := datadir.Grep(ctx, fsys, c.Data, c.Grep, told)
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range found.Projects {
+		part, err := c.project(filepath.Base(dir)).grepStopped(ctx, told)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range part.Places {
+			p.File = dir + "/" + p.File
+			found.Places = append(found.Places, p)
+		}
+		for _, p := range part.Undecoded {
+			found.Undecoded = append(found.Undecoded, engine.Problem{File: dir + "/" + p.File, Text: p.Text})
+		}
+		found.More += part.More
+		found.Files += part.Files
+		found.Bytes += part.Bytes
+	}
+	found.Projects = nil
+	return found, nil
 }
 
 // listed returns s, or an empty list instead of nil, so that JSON shows [].
@@ -104,10 +187,7 @@ func (c *verifyCmd) grep(ctx context.Context, env *environment, g *globals) erro
 	told, hide := shareBar(env)
 	found, err := &datadir.Found{}, error(nil)
 	if c.Data != "" {
-		var fsys vfs.FS
-		if fsys, err = c.openBackup(ctx, c.Data, &c.encryptionFlags); err == nil {
-			found, err = datadir.Grep(ctx, fsys, c.Data, c.Grep, told)
-		}
+		found, err = c.grepStopped(ctx, told)
 	} else {
 		err = operate(ctx, g, "/api/admin/verify", map[string][]string{"grep": c.Grep}, told, found)
 	}
@@ -129,7 +209,7 @@ func (c *verifyCmd) grep(ctx context.Context, env *environment, g *globals) erro
 			fmt.Fprintf(env.Stdout, "NOT PROVEN: %s could only be searched as raw bytes, because it cannot be decoded: %s\n", p.File, render.Printable(p.Text))
 		}
 		for _, project := range found.Projects {
-			fmt.Fprintf(env.Stdout, "Not searched: %s, another project. Search it with its URL as --server, or its directory as --data.\n", render.Printable(project))
+			fmt.Fprintf(env.Stdout, "Not searched: %s, another project. Search it with its URL as --server.\n", render.Printable(project))
 		}
 		if found.Gone() {
 			_, err = fmt.Fprintf(env.Stdout, "Not found: none of %d files (%s bytes) contains the text.\n", found.Files,

@@ -9,25 +9,25 @@ import (
 // metadata is the content of vN.metadata.json: version 2 of the Iceberg table format, without the
 // parts that this table does not use. See https://iceberg.apache.org/spec/#table-metadata-fields.
 type metadata struct {
-	FormatVersion      int                     `json:"format-version"`
-	TableUUID          string                  `json:"table-uuid"`
-	Location           string                  `json:"location"`
-	LastSequenceNumber int64                   `json:"last-sequence-number"`
-	LastUpdatedMs      int64                   `json:"last-updated-ms"`
-	LastColumnID       int                     `json:"last-column-id"`
-	CurrentSchemaID    int                     `json:"current-schema-id"`
-	Schemas            []*schema       `json:"schemas"`
-	DefaultSpecID      int                     `json:"default-spec-id"`
-	PartitionSpecs     []partitionSpec `json:"partition-specs"`
-	LastPartitionID    int                     `json:"last-partition-id"`
-	DefaultSortOrderID int                     `json:"default-sort-order-id"`
-	SortOrders         []sortOrder             `json:"sort-orders"`
-	Properties         map[string]string       `json:"properties"`
-	CurrentSnapshotID  int64                   `json:"current-snapshot-id"`
-	Refs               map[string]ref          `json:"refs"`
-	Snapshots          []snapshot              `json:"snapshots"`
-	SnapshotLog        []logged                `json:"snapshot-log"`
-	MetadataLog        []struct{}              `json:"metadata-log"`
+	FormatVersion      int               `json:"format-version"`
+	TableUUID          string            `json:"table-uuid"`
+	Location           string            `json:"location"`
+	LastSequenceNumber int64             `json:"last-sequence-number"`
+	LastUpdatedMs      int64             `json:"last-updated-ms"`
+	LastColumnID       int               `json:"last-column-id"`
+	CurrentSchemaID    int               `json:"current-schema-id"`
+	Schemas            []*schema         `json:"schemas"`
+	DefaultSpecID      int               `json:"default-spec-id"`
+	PartitionSpecs     []partitionSpec   `json:"partition-specs"`
+	LastPartitionID    int               `json:"last-partition-id"`
+	DefaultSortOrderID int               `json:"default-sort-order-id"`
+	SortOrders         []sortOrder       `json:"sort-orders"`
+	Properties         map[string]string `json:"properties"`
+	CurrentSnapshotID  int64             `json:"current-snapshot-id"`
+	Refs               map[string]ref    `json:"refs"`
+	Snapshots          []snapshot        `json:"snapshots"`
+	SnapshotLog        []logged          `json:"snapshot-log"`
+	MetadataLog        []struct{}        `json:"metadata-log"`
 }
 
 type schema struct {

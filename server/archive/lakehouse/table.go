@@ -89,9 +89,9 @@ type Table struct {
 	hint     string // version of hintKey in the store
 	meta     *metadata
 	days     map[string]*manifestFile // by id; see manifestID
-	columns  map[string]map[int]bool         // field ids in the files of a day, by id; read when needed
-	expired  int                             // version that dropped all earlier snapshots, or 0
-	unsure   bool                            // whether the last writer may have stopped before it dropped columns
+	columns  map[string]map[int]bool  // field ids in the files of a day, by id; read when needed
+	expired  int                      // version that dropped all earlier snapshots, or 0
+	unsure   bool                     // whether the last writer may have stopped before it dropped columns
 }
 
 // Open reads the table. It does not have to exist. If its metadata can't be used, the next Sync

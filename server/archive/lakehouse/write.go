@@ -25,9 +25,9 @@ const maxFooters = 8
 type writing struct {
 	table    *Table
 	meta     *metadata
-	snapshot int64                            // id and sequence number
-	known    map[string]*manifestEntry // files of earlier snapshots, by location
-	columns  map[string][]parquet.Column      // of new files, by key
+	snapshot int64                       // id and sequence number
+	known    map[string]*manifestEntry   // files of earlier snapshots, by location
+	columns  map[string][]parquet.Column // of new files, by key
 }
 
 // addColumns adds the columns of new files to the schema. Engines such as Trino ignore case in

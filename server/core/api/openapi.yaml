@@ -2557,7 +2557,7 @@ paths:
     post:
       operationId: postBackup
       summary: Back up
-      description: "Needs an admin key. 409 if the server has no backup directory, or the directory contains something else."
+      description: "Needs an admin key. In the default project, the backup includes all other projects. 409 if the server has no backup directory, or the directory contains something else."
       requestBody:
         required: true
         content:
@@ -3860,6 +3860,7 @@ components:
         copied: {type: integer, minimum: 0}
         copied_bytes: {type: integer, minimum: 0}
         reused: {type: integer, minimum: 0, description: Files kept from the previous backup.}
+        projects: {type: object, additionalProperties: {type: object}, description: 'The same for each other project, by name, in a backup of the whole server.'}
     Answer:
       type: object
       required: [kind, query]
