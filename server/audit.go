@@ -14,6 +14,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/query/parser"
+	"spoor/engine/value"
 	"spoor/server/core/audit"
 	"spoor/server/core/auth"
 	"spoor/server/core/routing"
@@ -465,10 +466,8 @@ func readAuditTime(text string, now time.Time) (time.Time, error) {
 	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
-	for _, layout := range []string{time.DateOnly, time.RFC3339Nano} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
-		}
+	if t, ok := value.ParseUTC(text); ok {
+		return t, nil
 	}
 	return time.Time{}, fail(fasthttp.StatusBadRequest, "bad_time",
 		"%q is not a time; write a date such as 2026-05-01, an RFC 3339 time, or 24h or 7d for the time until now", quoted(text))

@@ -12,9 +12,9 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"time"
 
 	"spoor/engine/query/parser"
+	"spoor/engine/value"
 	"spoor/segment/batch"
 )
 
@@ -239,11 +239,8 @@ func moment(name, text, otherwise string) (int64, error) {
 		}
 		text = otherwise
 	}
-	for _, layout := range []string{time.RFC3339Nano, time.DateOnly, "2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		if t, err := time.Parse(layout, text); err == nil && t.UnixMicro() >= batch.MinTime &&
-			t.UnixMicro() <= noUpperBoundTo {
-			return t.UnixMicro(), nil
-		}
+	if t, ok := value.ParseTime(text); ok && t.Micros >= batch.MinTime && t.Micros <= noUpperBoundTo {
+		return t.Micros, nil
 	}
 	return 0, refuse("invalid %s; write 2026-05-01 or 2026-05-01T10:30:00Z", name)
 }

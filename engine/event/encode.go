@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"spoor/engine/value"
 	"spoor/segment/batch"
 )
 
@@ -47,7 +48,7 @@ func appendJSON(dst []byte, e *Row, appendLeaves func(dst []byte, leaves []Leaf)
 		s, extra = plainShape(e.Time), nil
 		s.empty = empty
 	}
-	looksLikeSeconds := e.Time != 0 && math.Abs(float64(e.Time)) < maxSeconds*microsPerMilli
+	looksLikeSeconds := e.Time != 0 && math.Abs(float64(e.Time)) < value.MaxUnixSeconds*microsPerMilli
 	if s.form.kind == timeInteger && looksLikeSeconds {
 		s.form = plainShape(e.Time).form // earlier versions stored small milliseconds
 	}

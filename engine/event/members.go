@@ -3,6 +3,7 @@ package event
 import (
 	"fmt"
 
+	"spoor/engine/value"
 	"spoor/segment/batch"
 )
 
@@ -235,7 +236,7 @@ func (d *Decoder) timestamp(p int) int {
 		text := d.text(s)
 		ts, ok := parseTimestamp(text)
 		if !ok {
-			if ts.time, ok = ParseUnixTime(text); ok {
+			if ts.time, ok = value.ParseUnixTime(text); ok {
 				ts.form = unixTimeForm(text, ts.time)
 			}
 		}
@@ -250,7 +251,7 @@ func (d *Decoder) timestamp(p int) int {
 			return -1
 		}
 		text := d.data[p:end]
-		time, ok := ParseUnixTime(text)
+		time, ok := value.ParseUnixTime(text)
 		if !ok {
 			return d.fail(CodeBadTimestamp, p, timestampHelp)
 		}

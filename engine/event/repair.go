@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"spoor/engine/value"
 	"spoor/segment/batch"
 )
 
@@ -497,7 +499,7 @@ func isReadableTime(text []byte) bool {
 	if _, ok := parseTimestamp(text); ok {
 		return true
 	}
-	_, ok := ParseUnixTime(text)
+	_, ok := value.ParseUnixTime(text)
 	return ok
 }
 
@@ -539,4 +541,12 @@ func fromBuddhist(text []byte) []byte {
 		return text
 	}
 	return append(strconv.AppendInt(nil, int64(year-buddhistYears), 10), text[yearDigits:]...)
+}
+
+// fromNamedForm rewrites a time that names its zone as RFC 3339, and returns anything else unchanged.
+func fromNamedForm(text []byte) []byte {
+	if t, ok := value.ParseZonedTime(string(text)); ok {
+		return t.AppendFormat(nil, time.RFC3339Nano)
+	}
+	return text
 }

@@ -1,7 +1,6 @@
 package event
 
 import (
-	"math"
 	"strconv"
 
 	"spoor/segment/batch"
@@ -157,59 +156,6 @@ func civil(n int64) (year, month, day int64) {
 		year++
 	}
 	return year, month, day
-}
-
-// Numbers below these limits are seconds, milliseconds and microseconds since the Unix epoch, and
-// larger ones nanoseconds. Each unit covers 1973 to 5138.
-const (
-	maxSeconds = 1e11
-	maxMillis  = 1e14
-	maxMicros  = 1e17
-)
-
-// isCompactDate reports whether a number looks like a date such as 20261201, which as seconds would be
-// in August 1970.
-func isCompactDate(n int64) bool { return n >= 1900_01_01 && n <= 2199_12_31 }
-
-// ParseUnixTime parses a decimal number of seconds, milliseconds, microseconds or nanoseconds since the
-// Unix epoch. The size of the number tells the unit. It returns microseconds, between 1900 and 2199, and
-// rejects dates such as 20261201.
-func ParseUnixTime(text []byte) (micros int64, ok bool) {
-	whole, err := strconv.ParseInt(string(text), 10, 64)
-	if err != nil {
-		return parseUnixFraction(text)
-	}
-	switch size := max(whole, -whole); {
-	case isCompactDate(whole):
-		return 0, false
-	case size < maxSeconds:
-		micros = whole * microsPerSecond
-	case size < maxMillis:
-		micros = whole * microsPerMilli
-	case size < maxMicros:
-		micros = whole
-	default:
-		micros = whole / 1000
-	}
-	return micros, micros >= batch.MinTime && micros < batch.MaxTime
-}
-
-// parseUnixFraction is ParseUnixTime for numbers with a fraction or an exponent.
-func parseUnixFraction(text []byte) (micros int64, ok bool) {
-	n, err := strconv.ParseFloat(string(text), 64)
-	if err != nil || !(math.Abs(n) < math.MaxInt64) {
-		return 0, false
-	}
-	switch size := math.Abs(n); {
-	case size < maxSeconds:
-		n *= microsPerSecond
-	case size < maxMillis:
-		n *= microsPerMilli
-	case size >= maxMicros:
-		n /= 1000
-	}
-	micros = int64(math.Round(n))
-	return micros, micros >= batch.MinTime && micros < batch.MaxTime
 }
 
 // unixTimeForm returns the form in which a numeric time is stored: milliseconds stay a number, and

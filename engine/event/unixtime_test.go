@@ -2,27 +2,9 @@ package event
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
-
-func TestTheSizeOfAUnixTimeTellsItsUnit(t *testing.T) {
-	want := time.Date(2026, 11, 28, 12, 0, 0, 0, time.UTC)
-	for text, fraction := range map[string]time.Duration{
-		"1795867200": 0, "1795867200.5": 500 * time.Millisecond, "1795867200123": 123 * time.Millisecond,
-		"1795867200123.4": 123400 * time.Microsecond, "1795867200123456": 123456 * time.Microsecond,
-		"1795867200123456789": 123456 * time.Microsecond, "1.7958672e9": 0,
-	} {
-		micros, ok := ParseUnixTime([]byte(text))
-		require.True(t, ok, text)
-		require.Equal(t, want.Add(fraction), time.UnixMicro(micros).UTC(), text)
-	}
-	for _, text := range []string{"20261201", "19991231", "", "-", "1e30", "NaN", "Inf", "99999999999", "9223372036854775807", "0x10"} {
-		_, ok := ParseUnixTime([]byte(text))
-		require.False(t, ok, text)
-	}
-}
 
 func TestUnixTimesOfEventsAreStoredAsTheTimeThatTheyMean(t *testing.T) {
 	for sent, want := range map[string]string{

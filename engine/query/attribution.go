@@ -8,6 +8,7 @@ import (
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
+	"spoor/engine/value"
 	"spoor/segment"
 )
 
@@ -500,7 +501,7 @@ func (x *exec) attributionResult(credits []*credit, costs []channel) *Attributio
 		// Shares are sums of fractions; rounding must not decide the order.
 		return cmp.Or(cmp.Compare(math.Round(q.share.value()*1e6), math.Round(p.share.value()*1e6)),
 			cmp.Compare(math.Round(q.cost.value()*1e6), math.Round(p.cost.value()*1e6)),
-			scan.CompareKeys(p.key, q.key))
+			value.CompareKeys(p.key, q.key))
 	})
 	point := func(key any, c *channel) Touchpoint {
 		t := Touchpoint{Key: key, Conversions: c.share.value()}

@@ -8,6 +8,7 @@ import (
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
+	"spoor/engine/value"
 )
 
 // ExperimentResult is the result of an experiment.
@@ -127,7 +128,7 @@ func NewExperimentResult(q *parser.Query, responses [][]Response, multiple int) 
 				v.responses = append(v.responses, slices.Repeat([]response{{r.Value, r.Before, r.Converted}}, r.People)...)
 			}
 		}
-		slices.SortFunc(measured[goal], func(p, q Variant) int { return scan.CompareValues(p.Name, q.Name) })
+		slices.SortFunc(measured[goal], func(p, q Variant) int { return value.Compare(p.Name, q.Name) })
 	}
 	x := &exec{q: q}
 	a := x.compareGoals(measured, multiple)
@@ -212,12 +213,12 @@ func (x *exec) measureGoal(exposure *selection, target *parser.Goal) (variants [
 	if err != nil {
 		return nil, 0, err
 	}
-	var value *scan.Field
+	var number *scan.Field
 	if target.Value != nil {
 		x.noteNumericMeasure(target.Value, goal)
 		field := x.field(target.Value)
 		field.Keep = x.keptMembers(field.ArrayPath(), goal)
-		value = &field
+		number = &field
 	}
 	sels := []*selection{exposure, goal}
 	// Goals may follow after the range, so that people who came late have the same chance.
@@ -240,7 +241,7 @@ func (x *exec) measureGoal(exposure *selection, target *parser.Goal) (variants [
 	err = x.parallel(ranges, func(i int, w *scan.Worker) error {
 		p := &parts[i]
 		p.groups = scan.NewTuples(1)
-		g := &scan.Gather{Fields: []scan.Field{x.field(&ex.Variant)}, Groups: p.groups, Value: value}
+		g := &scan.Gather{Fields: []scan.Field{x.field(&ex.Variant)}, Groups: p.groups, Value: number}
 		var err error
 		if g.Wanted, err = x.peopleWith(w, days, exposure, scan.Times{From: x.from, To: x.to}, sels...); err != nil {
 			return err
@@ -293,7 +294,7 @@ func (x *exec) measureGoal(exposure *selection, target *parser.Goal) (variants [
 			variants[i].responses = append(variants[i].responses, from.responses...)
 		}
 	}
-	slices.SortFunc(variants, func(p, q Variant) int { return scan.CompareValues(p.Name, q.Name) })
+	slices.SortFunc(variants, func(p, q Variant) int { return value.Compare(p.Name, q.Name) })
 	return variants, multiple, nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/scan"
+	"spoor/engine/value"
 	"spoor/segment"
 )
 
@@ -100,7 +101,7 @@ func (x *exec) funnel() (Result, error) {
 	compareSteps(a.Previous.Steps, a.Steps)
 	for i := range a.Groups {
 		for k := range a.Previous.Groups {
-			if !a.Groups[i].Other && scan.CompareKeys(a.Groups[i].Key, a.Previous.Groups[k].Key) == 0 && !a.Previous.Groups[k].Other {
+			if !a.Groups[i].Other && value.CompareKeys(a.Groups[i].Key, a.Previous.Groups[k].Key) == 0 && !a.Previous.Groups[k].Other {
 				compareSteps(a.Previous.Groups[k].Steps, a.Groups[i].Steps)
 			}
 		}
@@ -520,7 +521,7 @@ func (x *exec) funnelGroups(a *FunnelResult, parts []*funnelPart, walk *funnelWa
 		}
 	}
 	slices.SortFunc(groups, func(p, q *funnelCounts) int {
-		return cmp.Or(cmp.Compare(q.users[0], p.users[0]), scan.CompareKeys(p.key, q.key))
+		return cmp.Or(cmp.Compare(q.users[0], p.users[0]), value.CompareKeys(p.key, q.key))
 	})
 	listed, others := listGroups(x, groups, func(c *funnelCounts) int { return c.users[0] })
 	orderListed(x.q, listed, func(c *funnelCounts) []any { return c.key })

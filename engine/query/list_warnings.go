@@ -7,18 +7,18 @@ import (
 	"strings"
 
 	"spoor/engine/query/parser"
-	"spoor/engine/query/scan"
+	"spoor/engine/value"
 )
 
 // warnOfLists warns if the largest groups are lists of objects, because a member of the objects was probably meant.
-func (x *exec) warnOfLists(f *parser.Field, groups int, value func(group int) any) {
+func (x *exec) warnOfLists(f *parser.Field, groups int, key func(group int) any) {
 	const tried = 10
 	if x.least > 0 {
 		return // one person may have sent such a list
 	}
 	members := map[string]bool{}
 	for g := range min(groups, tried) {
-		text, isList := value(g).(scan.RawJSON)
+		text, isList := key(g).(value.RawJSON)
 		var objects []map[string]json.RawMessage
 		if !isList || f.IsComputed() || json.Unmarshal([]byte(text), &objects) != nil {
 			continue

@@ -9,6 +9,7 @@ import (
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
+	"spoor/engine/value"
 )
 
 // PathsResult is the result of a query for paths.
@@ -406,7 +407,7 @@ func (x *exec) pathsResult(parts []*pathWalk) *PathsResult {
 	}
 	a.By = x.sessionBy()
 	largest := slices.SortedFunc(maps.Values(groups), func(p, q *pathGroup) int {
-		return cmp.Or(cmp.Compare(q.sessions, p.sessions), scan.CompareKeys(p.key, q.key))
+		return cmp.Or(cmp.Compare(q.sessions, p.sessions), value.CompareKeys(p.key, q.key))
 	})
 	largest = largest[:min(len(largest), parser.DefaultGroups)]
 	if x.least > 0 {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"spoor/engine/query/scan"
+	"spoor/engine/value"
 	"spoor/segment"
 )
 
@@ -118,7 +119,7 @@ func (x *exec) firstGroups(sel *selection, times scan.Times, b *timeBuckets,
 func (x *exec) listPersonGroups(found *personGroups) (listed []personGroup, place []int) {
 	ordered := slices.DeleteFunc(slices.Clone(found.groups), func(g personGroup) bool { return g.persons+g.gone == 0 })
 	slices.SortFunc(ordered, func(p, q personGroup) int {
-		return cmp.Or(cmp.Compare(q.persons, p.persons), cmp.Compare(q.gone, p.gone), scan.CompareKeys(p.key, q.key))
+		return cmp.Or(cmp.Compare(q.persons, p.persons), cmp.Compare(q.gone, p.gone), value.CompareKeys(p.key, q.key))
 	})
 	var most []int
 	if x.least > 0 {

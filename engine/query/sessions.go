@@ -8,6 +8,7 @@ import (
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
+	"spoor/engine/value"
 )
 
 // SessionsResult is the result of a query for sessions.
@@ -619,7 +620,7 @@ func (x *exec) sessionsResult(a *SessionsResult, b *timeBuckets, keys [][]any, c
 		order[i] = i
 	}
 	slices.SortFunc(order, func(i, j int) int {
-		return cmp.Or(sizes[j][0]-sizes[i][0], sizes[j][1]-sizes[i][1], scan.CompareKeys(keys[i], keys[j]))
+		return cmp.Or(sizes[j][0]-sizes[i][0], sizes[j][1]-sizes[i][1], value.CompareKeys(keys[i], keys[j]))
 	})
 	listed, others := listGroups(x, order, func(g int) int { return personsOfSessions(cells[g]) })
 	orderListed(x.q, listed, func(g int) []any { return keys[g] })

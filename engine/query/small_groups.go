@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"spoor/engine/query/parser"
-	"spoor/engine/query/scan"
+	"spoor/engine/value"
 )
 
 // Codes of queries that somebody who sees no small groups cannot run.
@@ -233,7 +233,7 @@ func (x *exec) hideFunnel(a *FunnelResult) (isVisible bool) {
 		hideStepChanges(a.Previous.Steps, a.Steps)
 		for i := range a.Groups {
 			earlier := slices.IndexFunc(a.Previous.Groups, func(g FunnelGroup) bool {
-				return !g.Other && !a.Groups[i].Other && scan.CompareKeys(g.Key, a.Groups[i].Key) == 0
+				return !g.Other && !a.Groups[i].Other && value.CompareKeys(g.Key, a.Groups[i].Key) == 0
 			})
 			if earlier >= 0 {
 				hideStepChanges(a.Previous.Groups[earlier].Steps, a.Groups[i].Steps)

@@ -6,6 +6,7 @@ import (
 
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
+	"spoor/engine/value"
 )
 
 // TopResult is the result of a query for the most frequent values.
@@ -154,7 +155,7 @@ func (x *exec) mostFrequent(m measurement, agg parser.Agg) (values []TopValue, m
 		if p.Count != q.Count {
 			return cmp.Compare(q.Count, p.Count)
 		}
-		return scan.CompareValues(p.Value, q.Value)
+		return value.Compare(p.Value, q.Value)
 	})
 	if len(values) > x.q.Limit {
 		return slices.Clone(values[:x.q.Limit]), true, nil // a cached result must not hold the others

@@ -7,6 +7,7 @@ import (
 
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
+	"spoor/engine/value"
 )
 
 // TrendResult is the result of a trend.
@@ -233,7 +234,7 @@ func (x *exec) trendGroups(all []seriesData, groups *scan.Tuples) (listed, rest 
 		}
 	}
 	slices.SortFunc(ordered, func(p, q trendGroup) int {
-		return cmp.Or(cmp.Compare(q.size, p.size), cmp.Compare(q.previous, p.previous), scan.CompareKeys(p.key, q.key))
+		return cmp.Or(cmp.Compare(q.size, p.size), cmp.Compare(q.previous, p.previous), value.CompareKeys(p.key, q.key))
 	})
 	listed, rest = listGroups(x, ordered, func(g trendGroup) int {
 		fewest := math.MaxInt
@@ -249,7 +250,7 @@ func (x *exec) trendGroups(all []seriesData, groups *scan.Tuples) (listed, rest 
 // orderListed sorts groups by key if the breakdown has an order of its own, such as hours.
 func orderListed[G any](q *parser.Query, listed []G, key func(G) []any) {
 	if q.HasOrderedGroups() {
-		slices.SortFunc(listed, func(a, b G) int { return scan.CompareKeys(key(a), key(b)) })
+		slices.SortFunc(listed, func(a, b G) int { return value.CompareKeys(key(a), key(b)) })
 	}
 }
 

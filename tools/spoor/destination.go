@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"spoor/engine/value"
 	"spoor/tools/internal/render"
 )
 
@@ -199,9 +200,9 @@ func (x *destinationReplay) Run(ctx context.Context, c *adminConsole) error {
 		return usageError{errors.New("give either --since or --failed")}
 	}
 	since := x.Since
-	if day, err := time.Parse(time.DateOnly, since); err == nil {
-		since = day.Format(time.RFC3339)
-	} else if _, err := time.Parse(time.RFC3339, since); err != nil && !x.Failed {
+	if at, ok := value.ParseUTC(since); ok {
+		since = at.Format(time.RFC3339Nano)
+	} else if !x.Failed {
 		return usageError{fmt.Errorf("--since: %q is not a time; write 2026-05-01 or 2026-05-01T10:00:00Z", since)}
 	}
 	body, err := json.Marshal(map[string]any{"since": since, "failed": x.Failed})

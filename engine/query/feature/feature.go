@@ -14,7 +14,7 @@ import (
 	"gonum.org/v1/gonum/stat"
 
 	"spoor/engine/query/parser"
-	"spoor/engine/query/scan"
+	"spoor/engine/value"
 )
 
 // Feature is a definition with a name.
@@ -94,8 +94,8 @@ func (f *Feature) takesValues() bool {
 }
 
 // at returns the value at a time, of a person's events in order, whose values are in a list. Only events before that time count which were known then.
-// The result is nil, a float64, or a value of an event: string, bool, int64, scan.BigInt, scan.Moment, scan.Label or
-// scan.RawJSON.
+// The result is nil, a float64, or a value of an event: string, bool, int64, value.BigInt, value.Moment, value.Label or
+// value.RawJSON.
 func (f *Feature) at(events []observation, values []any, at int64) any {
 	from, to := f.Times(at)
 	first := sort.Search(len(events), func(i int) bool { return events[i].time >= from })
@@ -229,9 +229,9 @@ func (f *Feature) earliest(now int64) int64 {
 // asJSON returns a value as it is shown: a label as its text, a time as RFC 3339.
 func asJSON(v any) any {
 	switch v := v.(type) {
-	case scan.Label:
+	case value.Label:
 		return v.Text
-	case scan.Moment:
+	case value.Moment:
 		return v.Text
 	}
 	return v

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"spoor/engine/query/parser"
+	values "spoor/engine/value"
 )
 
 // read is the value of a field of a person's event, with its functions.
@@ -317,7 +318,7 @@ func (r *run) instant(v value) (micros int64, ok bool) {
 		return v.time, true
 	}
 	if v.kind == text {
-		if t, ok := parser.ParseTime(v.text); ok {
+		if t, ok := values.ParseTime(v.text); ok {
 			return t.Resolve(r.loc), true
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"spoor/engine/query/parser"
+	values "spoor/engine/value"
 )
 
 // selects reports whether an event is one of a selection.
@@ -165,10 +166,13 @@ func (r *run) order(v value, equality bool, l *parser.Literal) (order int, ok bo
 		if equality {
 			return strings.Compare(v.text, l.Text), true
 		}
-		a, isTime := parser.ParseTime(v.text)
-		b, isTime2 := parser.ParseTime(l.Text)
+		a, isTime := values.ParseTime(v.text)
+		b, isTime2 := values.ParseTime(l.Text)
 		if isTime && isTime2 {
 			return cmp.Compare(a.Resolve(r.loc), b.Resolve(r.loc)), true
+		}
+		if versionLiteral.MatchString(l.Text) {
+			return compareVersions(v.text, l.Text), true
 		}
 		return natural(v.text, l.Text), true
 	}
@@ -224,4 +228,31 @@ func natural(a, b string) int {
 		}
 	}
 	return cmp.Or(cmp.Compare(len(x), len(y)), strings.Compare(a, b))
+}
+
+var (
+	versionLiteral = regexp.MustCompile(`^v?\d+(\.\d+)+(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$`)
+	versionParts   = regexp.MustCompile(`^v?(\d+(?:\.\d+)*)(-[^+]*)?`)
+)
+
+// compareVersions orders a string relative to a version, by the rules of semver.org.
+func compareVersions(s, literal string) int {
+	a, b := versionParts.FindStringSubmatch(s), versionParts.FindStringSubmatch(literal)
+	if a == nil {
+		return natural(s, b[1])
+	}
+	identifiers := func(x, y string) int {
+		m, isNumber := new(big.Int).SetString("0"+x, 10)
+		n, isNumber2 := new(big.Int).SetString("0"+y, 10)
+		if isNumber && isNumber2 {
+			return m.Cmp(n)
+		}
+		return cmp.Or(strings.Compare(fmt.Sprint(isNumber2), fmt.Sprint(isNumber)), strings.Compare(x, y)) // numbers first
+	}
+	zeros := func(of string) string { return strings.Repeat(".0", 1+strings.Count(of, ".")) }
+	order := slices.CompareFunc(strings.Split(a[1]+zeros(b[1]), "."), strings.Split(b[1]+zeros(a[1]), "."), identifiers)
+	if a[2] == "" || b[2] == "" {
+		return cmp.Or(order, cmp.Compare(len(b[2]), len(a[2])))
+	}
+	return cmp.Or(order, slices.CompareFunc(strings.Split(a[2][1:], "."), strings.Split(b[2][1:], "."), identifiers))
 }

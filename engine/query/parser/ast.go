@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"spoor/engine/value"
 )
 
 // Kind is the kind of a query, which is its first word.
@@ -129,7 +131,7 @@ func (q *Query) Location() *time.Location {
 	if q.loc != nil {
 		return q.loc
 	}
-	loc, err := LoadZone(q.TZ)
+	loc, err := value.LoadZone(q.TZ)
 	if err != nil {
 		panic("parser: query with an invalid time zone: " + err.Error())
 	}

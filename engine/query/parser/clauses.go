@@ -4,6 +4,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"spoor/engine/value"
 )
 
 // kindSet is a set of kinds, a bit each.
@@ -505,7 +507,7 @@ func (p *parser) zone() string {
 		p.unexpectedHint(`such as "Europe/Berlin"`)
 	}
 	p.next()
-	if _, err := LoadZone(t.value); err != nil {
+	if _, err := value.LoadZone(t.value); err != nil {
 		p.fail(t.at, CodeValue, nearestZone(t.value), "unknown time zone %s", quote(t.value))
 	}
 	return t.value
@@ -545,4 +547,12 @@ func (p *parser) retentionClause(word string) {
 	default:
 		r.First = word == "first"
 	}
+}
+
+// nearestZone is a hint for a name that is none.
+func nearestZone(name string) string {
+	if best := nearest(name, value.ZoneNames()); best != "" {
+		return `did you mean "` + best + `"?`
+	}
+	return `write a name of the IANA database, such as "Europe/Berlin" or "UTC"`
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"spoor/engine/value"
 	"spoor/segment/batch"
 )
 
@@ -145,7 +146,7 @@ func (c *completion) names() {
 				c.add("value", quote(name), c.cursor.at.Offset)
 			}
 		case wantZone:
-			for _, zone := range strings.Fields(zoneNames) {
+			for _, zone := range value.ZoneNames() {
 				if c.matches(zone) {
 					c.add("value", quote(zone), c.cursor.at.Offset)
 				}

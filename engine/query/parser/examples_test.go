@@ -61,7 +61,9 @@ func TestGrammarHasAllKeywords(t *testing.T) {
 	words = append(words, aggNames[:]...)
 	words = append(words, scopeNames[:]...)
 	words = append(words, funcNames[:]...)
-	words = append(words, compareNames[:]...)
+	for _, op := range compareOps {
+		words = append(words, op.String())
+	}
 	words = append(words, unitNames[UnitMinute:UnitDuration]...)
 	for _, name := range matchNames {
 		words = append(words, strings.Fields(name)...)

@@ -3,6 +3,7 @@ package parser
 import (
 	"regexp"
 
+	"spoor/engine/value"
 	"spoor/segment/batch"
 )
 
@@ -136,28 +137,23 @@ type Not struct {
 	Term Expr
 }
 
-// CompareOp is the operator of a Compare.
-type CompareOp uint8
+// CompareOp is the operator of a comparison.
+type CompareOp = value.Op
 
 // The comparisons.
 const (
-	Equal CompareOp = iota
-	NotEqual
-	Less
-	LessEqual
-	Greater
-	GreaterEqual
+	Equal        = value.Equal
+	NotEqual     = value.NotEqual
+	Less         = value.Less
+	LessEqual    = value.LessEqual
+	Greater      = value.Greater
+	GreaterEqual = value.GreaterEqual
 )
 
-var compareNames = [...]string{
-	Equal: "=", NotEqual: "!=", Less: "<", LessEqual: "<=", Greater: ">", GreaterEqual: ">=",
-}
-
-// String is the operator as it is written.
-func (o CompareOp) String() string { return compareNames[o] }
+var compareOps = [...]CompareOp{Equal, NotEqual, Less, LessEqual, Greater, GreaterEqual}
 
 // Compare compares a field with a literal. Values of different types are compared if one meaning is usual; see
-// package scan.
+// value.Operand.
 //
 // timestamp and receivedAt are compared with a LitTime, and userId, anonymousId, eventName and source with a
 // LitString. LitBool and LitNull only allow Equal and NotEqual. `= null` is only true for an explicit null.
@@ -275,4 +271,19 @@ type Literal struct {
 	Form NumForm // LitNumber
 	Bool bool    // LitBool
 	Time Time    // LitTime
+}
+
+// Value returns a string, boolean or number as a value of package value; nil for null and for a time.
+func (l *Literal) Value() any {
+	switch {
+	case l.Kind == LitString:
+		return l.Text
+	case l.Kind == LitBool:
+		return l.Bool
+	case l.Kind != LitNumber:
+		return nil
+	case l.Form == NumInt:
+		return l.Int
+	}
+	return value.ParseNumber([]byte(l.Text))
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"spoor/engine/value"
 )
 
 // grammar.md is the grammar of the language, with an example to each
@@ -446,7 +448,7 @@ func kindOf(word string) Kind {
 // finish checks the whole query and sets the remaining defaults.
 func (p *parser) finish() {
 	q := p.q
-	loc, err := LoadZone(q.TZ)
+	loc, err := value.LoadZone(q.TZ)
 	if err != nil {
 		p.fail(q.PosOf("tz"), CodeValue, "", "%v", err)
 	}

@@ -1,15 +1,14 @@
 package parser
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
 	"regexp"
 	"regexp/syntax"
 	"strconv"
 	"strings"
-	"time"
 
+	"spoor/engine/value"
 	"spoor/segment/batch"
 )
 
@@ -145,17 +144,17 @@ func (p *parser) nestedUsers() *Query {
 // test reads a field, an operator and what it needs.
 func (p *parser) test() Expr {
 	f := p.field()
-	for op, name := range compareNames {
-		if p.takeSymbol(name) {
+	for _, op := range compareOps {
+		if p.takeSymbol(op.String()) {
 			value := p.literal(&f)
-			if op := CompareOp(op); op != Equal && op != NotEqual && (value.Kind == LitBool || value.Kind == LitNull) {
+			if op.IsOrder() && (value.Kind == LitBool || value.Kind == LitNull) {
 				p.fail(value.At, CodeType, "use = or !=", "expected a number or a string after `%s`, found %s", op,
 					litNames[value.Kind])
 			}
 			if value.Kind == LitString && p.atIgnoringCase() {
 				return p.equalIgnoringCase(f, CompareOp(op), &value)
 			}
-			return &Compare{Field: f, Op: CompareOp(op), Value: value}
+			return &Compare{Field: f, Op: op, Value: value}
 		}
 	}
 	if p.take("in") {
@@ -456,12 +455,12 @@ func numberLiteral(text string) (v Literal, ok bool) {
 		return v, false
 	}
 	v = Literal{Kind: LitNumber, Num: num + 0} // -0 + 0 is 0
-	digits, exponent, negative := decimal(text)
+	digits, exponent, negative := value.Decimal(text)
 	if v.Num == 0 && digits != "" {
 		return v, false
 	}
 	v.Text = strconv.FormatFloat(v.Num, 'g', -1, 64)
-	if d, e, _ := decimal(v.Text); d == digits && e == exponent {
+	if d, e, _ := value.Decimal(v.Text); d == digits && e == exponent {
 		if math.Abs(v.Num) < 1e15 && v.Num == math.Trunc(v.Num) {
 			v.Text = strconv.FormatInt(int64(v.Num), 10)
 		}
@@ -488,28 +487,6 @@ func numberLiteral(text string) (v Literal, ok bool) {
 	return v, true
 }
 
-// decimal is the value of a number's text as digits times ten to the exponent,
-// without zeros at either end of the digits. Zero has no digits.
-func decimal(text string) (digits string, exponent int, negative bool) {
-	if text[0] == '-' {
-		negative, text = true, text[1:]
-	}
-	if e := strings.IndexAny(text, "eE"); e >= 0 {
-		exponent, _ = strconv.Atoi(text[e+1:])
-		text = text[:e]
-	}
-	whole, fraction, _ := strings.Cut(text, ".")
-	exponent -= len(fraction)
-	digits = strings.TrimLeft(whole+fraction, "0")
-	n := len(digits)
-	digits = strings.TrimRight(digits, "0")
-	exponent += n - len(digits)
-	if digits == "" {
-		return "", 0, false
-	}
-	return digits, exponent, negative
-}
-
 // time reads a date or a time, bare or in quotes.
 func (p *parser) time() Time {
 	t := p.cur()
@@ -534,23 +511,7 @@ func (p *parser) time() Time {
 	return v
 }
 
-// ParseTime reads a time as a query writes it: 2026-05-01, 2026-05-01T10:00 or an RFC 3339 time.
-func ParseTime(text string) (Time, bool) { return parseTime(text) }
-
-// IsNumber reports whether a text is written like a number in JSON.
-func IsNumber(text []byte) bool {
-	return len(text) > 0 && (text[0] == '-' || text[0] >= '0' && text[0] <= '9') && json.Valid(text)
-}
-
-// ParseNumber reads a text that is written like a number in JSON.
-func ParseNumber(text string) (Literal, bool) {
-	if !IsNumber([]byte(text)) {
-		return Literal{}, false
-	}
-	return numberLiteral(text)
-}
-
-// parseTime reads a date, a time of the clock, or an RFC 3339 time, to the microsecond.
+// parseTime reads the literal of a time. It refuses digits that would be lost.
 func parseTime(text string) (Time, bool) {
 	const finest = len("2006-01-02T15:04:05.000000+00:00")
 	if len(text) > finest || strings.ContainsRune(text, ',') || len(text) < len("2006-01-02") {
@@ -559,16 +520,6 @@ func parseTime(text string) (Time, bool) {
 	if dot := strings.IndexByte(text, '.'); dot >= 0 && digits(text[dot+1:]) > 6 {
 		return Time{}, false
 	}
-	text = strings.Replace(strings.ToUpper(text), " ", "T", 1)
-	for _, layout := range [...]string{"2006-01-02", "2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return Time{Local: true, Micros: t.UnixMicro()}, true
-		}
-	}
-	for _, layout := range [...]string{"2006-01-02T15:04:05Z07:00", "2006-01-02T15:04Z07:00"} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return Time{Micros: t.UnixMicro()}, true
-		}
-	}
-	return Time{}, false
+	t, ok := value.ParseTime(text)
+	return Time{Local: t.Local, Micros: t.Micros}, ok
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"spoor/engine/value"
 )
 
 // The generators make every Query that Parse can return, as a tree: what the
@@ -149,7 +151,7 @@ func (g gen) expr(depth int) Expr {
 	f := g.member()
 	switch g.intn(n, "expr") {
 	case 0:
-		op := CompareOp(g.intn(len(compareNames), "op"))
+		op := CompareOp(g.intn(len(compareOps), "op"))
 		return &Compare{Field: f, Op: op, Value: g.literal(&f, op > NotEqual)}
 	case 1:
 		e := &In{Field: f, Negated: g.yes("negated")}
@@ -331,7 +333,7 @@ func (g gen) query() *Query {
 			q.Range = Range{From: from, To: to}
 		}
 	}
-	q.TZ = rapid.SampledFrom(strings.Fields(zoneNames)).Draw(g.T, "zone")
+	q.TZ = rapid.SampledFrom(value.ZoneNames()).Draw(g.T, "zone")
 	q.FromSunday = g.yes("from sunday")
 	if has("compare") {
 		q.Comparison = &Comparison{}

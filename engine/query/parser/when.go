@@ -3,6 +3,8 @@ package parser
 import (
 	"strconv"
 	"time"
+
+	"spoor/engine/value"
 )
 
 // Microseconds of the units of a duration.
@@ -25,36 +27,6 @@ type Time struct {
 	// Micros is microseconds since the Unix epoch; of a local time what they
 	// would be if the zone were UTC.
 	Micros int64
-}
-
-// Resolve is the absolute time, microseconds since the Unix epoch. A time that
-// the clock shows twice is the first of them; one that it skips is the moment
-// of the skip, so that a day begins even where midnight does not exist.
-func (t Time) Resolve(loc *time.Location) int64 {
-	if !t.Local {
-		return t.Micros
-	}
-	// The zone's offset changes at most once within a day of the time sought.
-	var first int64
-	found := false
-	for _, near := range [2]int64{t.Micros - Day, t.Micros + Day} {
-		candidate := t.Micros - offsetAt(near, loc)
-		if candidate+offsetAt(candidate, loc) == t.Micros && (!found || candidate < first) {
-			first, found = candidate, true
-		}
-	}
-	if found {
-		return first
-	}
-	skipped := t.Micros - offsetAt(t.Micros-Day, loc)
-	start, _ := time.UnixMicro(skipped).In(loc).ZoneBounds()
-	return start.UnixMicro()
-}
-
-// offsetAt is the zone's offset from UTC at an absolute time, in microseconds.
-func offsetAt(micros int64, loc *time.Location) int64 {
-	_, seconds := time.UnixMicro(micros).In(loc).Zone()
-	return int64(seconds) * Second
 }
 
 // String is the time as it is written in a query, in the shortest form.
@@ -211,7 +183,7 @@ func (q *Query) comparedDistance(from, to int64) distance {
 		return distance{months: q.Range.Months}
 	}
 	length := to - from
-	byClock := length + offsetAt(to, q.Location()) - offsetAt(from, q.Location())
+	byClock := length + value.OffsetAt(to, q.Location()) - value.OffsetAt(from, q.Location())
 	if q.Range.Last != 0 {
 		length, byClock = q.Range.Last, q.Range.Last
 		if q.Every.Unit != UnitDay && q.Every.Unit != UnitWeek {
@@ -230,7 +202,7 @@ func (d distance) before(t int64, loc *time.Location, isEnd bool) int64 {
 	if d.micros != 0 {
 		return t - d.micros
 	}
-	local := t + offsetAt(t, loc)
+	local := t + value.OffsetAt(t, loc)
 	clock := floorMod(local, Day)
 	year, month, day := time.UnixMicro(local).UTC().Date()
 	month -= time.Month(d.months)
@@ -422,4 +394,9 @@ func FormatDuration(micros int64) string {
 		}
 	}
 	panic("parser: duration of " + strconv.FormatInt(micros, 10) + " µs is no whole number of milliseconds")
+}
+
+// Resolve returns the absolute time; see value.Time.Resolve.
+func (t Time) Resolve(loc *time.Location) int64 {
+	return value.Time{Local: t.Local, Micros: t.Micros}.Resolve(loc)
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"spoor/engine/value"
 )
 
 func TestLocalTimeResolvesInItsZone(t *testing.T) {
@@ -25,7 +27,7 @@ func TestLocalTimeResolvesInItsZone(t *testing.T) {
 		{"Pacific/Apia", "2011-12-30", "2011-12-30T10:00:00Z"},        // a day that did not exist
 		{"Pacific/Apia", "2011-12-31", "2011-12-30T10:00:00Z"},        // begins where it would have
 	} {
-		loc, err := LoadZone(c.zone)
+		loc, err := value.LoadZone(c.zone)
 		require.NoError(t, err)
 		at, ok := parseTime(c.local)
 		require.True(t, ok)
@@ -38,7 +40,7 @@ func TestLocalTimeResolvesInItsZone(t *testing.T) {
 // clock shows the time or, if none does, the first whose clock is beyond it.
 func TestResolveMatchesZoneTransitions(t *testing.T) {
 	for _, name := range []string{"Europe/Berlin", "America/St_Johns", "Asia/Kathmandu", "Africa/Casablanca", "Pacific/Apia", "Australia/Lord_Howe", "America/Sao_Paulo"} {
-		loc, err := LoadZone(name)
+		loc, err := value.LoadZone(name)
 		require.NoError(t, err)
 		for _, year := range []int{2006, 2011, 2018, 2026} {
 			at := time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -81,7 +83,7 @@ func TestAChangeOfTheClockEndsAnHour(t *testing.T) {
 		{"Australia/Lord_Howe", "2026-10-03T14:30:00Z", "01:00 02:30 03:00 04:00"},
 		{"Europe/Berlin", "2026-10-25T00:00:00Z", "02:00 02:00 03:00 04:00"},
 	} {
-		loc, err := LoadZone(c.zone)
+		loc, err := value.LoadZone(c.zone)
 		require.NoError(t, err)
 		from, err := time.Parse(time.RFC3339, c.from)
 		require.NoError(t, err)
@@ -222,11 +224,11 @@ func TestComparedRanges(t *testing.T) {
 
 func TestUnknownTimeZonesFail(t *testing.T) {
 	for _, name := range []string{"", "Local", "UTC+25", "../../etc/passwd", "Europe", "europe/berlin", "Europe/Berlin\n", "zone.tab", "posixrules", "Africa/Abidjan\nAfrica/Accra"} {
-		_, err := LoadZone(name)
+		_, err := value.LoadZone(name)
 		require.Error(t, err, "%q", name)
 	}
-	for _, name := range strings.Fields(zoneNames) {
-		_, err := LoadZone(name)
+	for _, name := range value.ZoneNames() {
+		_, err := value.LoadZone(name)
 		require.NoError(t, err, name)
 	}
 }
@@ -241,7 +243,7 @@ func TestTimeZoneListMatchesTheToolchain(t *testing.T) {
 		t.Skip("the toolchain's database is not here: ", err)
 	}
 	defer db.Close()
-	known := strings.Fields(zoneNames)
+	known := value.ZoneNames()
 	require.True(t, sort.StringsAreSorted(known))
 	for _, f := range db.File {
 		switch f.Name {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"spoor/engine/query/parser"
+	"spoor/engine/value"
 )
 
 // A test of a member of an array is true for an event if one member passes. Tests that `and` joins are about the same
@@ -99,7 +100,7 @@ func neededText(e parser.Expr) string {
 		}
 	case *parser.Compare:
 		isText := e.Op == parser.Equal && e.Value.Kind == parser.LitString && len(e.Field.Calls) == 0
-		isOther := parser.IsNumber([]byte(e.Value.Text)) || e.Value.Text == "true" || e.Value.Text == "false"
+		isOther := value.IsNumber([]byte(e.Value.Text)) || e.Value.Text == "true" || e.Value.Text == "false"
 		if isText && !isOther {
 			return e.Value.Text
 		}

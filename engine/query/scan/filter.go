@@ -1,15 +1,14 @@
 package scan
 
 import (
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"spoor/engine/query/parser"
+	"spoor/engine/value"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -107,8 +106,8 @@ const (
 type Test struct {
 	Text   func(text []byte) bool
 	Number func(v float64) bool
-	Int    func(v int64) bool  // an integer that does not fit into a float64, or the microseconds of a time field
-	Big    func(v BigInt) bool // nil: Number gets the nearest float64
+	Int    func(v int64) bool        // an integer that does not fit into a float64, or the microseconds of a time field
+	Big    func(v value.BigInt) bool // nil: Number gets the nearest float64
 	Bool   func(v bool) bool
 	JSON   func(text []byte) bool // an array or empty object
 	// Between, if not nil, accepts the same numbers as Number: those from the first to the second.
@@ -622,8 +621,8 @@ func (t *Test) numText() func([]byte) bool {
 		return nil
 	}
 	return func(text []byte) bool {
-		switch v := parseNumber(text).(type) {
-		case BigInt:
+		switch v := value.ParseNumber(text).(type) {
+		case value.BigInt:
 			if t.Big != nil {
 				return t.Big(v)
 			}
@@ -635,28 +634,6 @@ func (t *Test) numText() func([]byte) bool {
 		}
 		return false
 	}
-}
-
-// parseNumber returns the number that queries see where the sender wrote more digits than a float64 holds
-// (batch.KindNumText): the nearest float64. A whole number between 2^53 and 2^63 is an int64, as it is in
-// columns, so that equal numbers are equal however they were written. A larger one is a BigInt.
-func parseNumber(text []byte) any {
-	v, err := strconv.ParseFloat(string(text), 64)
-	if err != nil {
-		return nil
-	}
-	if math.Abs(v) >= 1<<63 {
-		if n, ok := parser.ParseNumber(string(text)); ok && n.Form == parser.NumText {
-			if digits, isWhole := wholeDigits(n.Text); isWhole {
-				return BigInt{Digits: digits, Num: v}
-			}
-		}
-		return v
-	}
-	if v == math.Trunc(v) && !batch.ExactInFloat(int64(v)) {
-		return int64(v)
-	}
-	return v
 }
 
 // OfPerson passes for rows of some persons. wanted gets the ordinal stored in the segment.

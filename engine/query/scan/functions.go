@@ -1,7 +1,6 @@
 package scan
 
 import (
-	"encoding/json"
 	"math"
 	"net/url"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"spoor/engine/query/parser"
+	"spoor/engine/value"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -28,15 +28,6 @@ func newFunction(f *parser.Field, location *time.Location) *function {
 	return &function{calls: f.Calls, location: location}
 }
 
-// Label is a value that has an order of its own, such as a day of the week.
-type Label struct {
-	Order float64
-	Text  string
-}
-
-// MarshalJSON writes the text.
-func (l Label) MarshalJSON() ([]byte, error) { return json.Marshal(l.Text) }
-
 // apply returns the result for a value; both have the types that Groups.Value returns.
 func (f *function) apply(v any) any {
 	if v == nil {
@@ -52,9 +43,9 @@ func (f *function) call(c parser.Call, v any) any {
 	switch c.Func {
 	case parser.FuncBucket:
 		if text, ok := v.(string); ok {
-			v = numberIn([]byte(text))
+			v = value.NumberIn([]byte(text))
 		}
-		return bucketOf(asFloat(v), c.Bounds)
+		return bucketOf(value.Float(v), c.Bounds)
 	case parser.FuncHost, parser.FuncPath, parser.FuncRoute:
 		text, ok := v.(string)
 		if !ok {
@@ -72,7 +63,7 @@ func (f *function) call(c parser.Call, v any) any {
 		return float64(t.Hour())
 	case parser.FuncWeekday:
 		day := (int(t.Weekday()) + 6) % 7 // from Monday
-		return Label{Order: float64(day), Text: parser.Weekdays[day]}
+		return value.Label{Order: float64(day), Text: parser.Weekdays[day]}
 	case parser.FuncDay:
 		return t.Format(time.DateOnly)
 	case parser.FuncMonth:
@@ -84,12 +75,12 @@ func (f *function) call(c parser.Call, v any) any {
 // moment reads a time as people send it: as text, or as seconds or milliseconds since 1970.
 func (f *function) moment(v any) (micros int64, ok bool) {
 	switch v := v.(type) {
-	case Moment:
+	case value.Moment:
 		return v.Micros, true
 	case string:
-		t, ok := parser.ParseTime(v)
+		t, ok := value.ParseTime(v)
 		if !ok {
-			if n := numberIn([]byte(v)); n == n {
+			if n := value.NumberIn([]byte(v)); n == n {
 				return f.moment(n)
 			}
 			return 0, false
@@ -121,7 +112,7 @@ func bucketOf(v float64, bounds []float64) any {
 		if nearest := math.Round(v / size); math.Abs(v/size-nearest) < 1e-12*math.Abs(nearest) {
 			n = nearest // 0.3 / 0.1 is a little less than 3
 		}
-		return Label{Order: n * size, Text: formatLimit(n*size) + " to " + formatLimit((n+1)*size)}
+		return value.Label{Order: n * size, Text: formatLimit(n*size) + " to " + formatLimit((n+1)*size)}
 	}
 	i, found := slices.BinarySearch(bounds, v)
 	if found {
@@ -129,11 +120,11 @@ func bucketOf(v float64, bounds []float64) any {
 	}
 	switch i {
 	case 0:
-		return Label{Order: math.Inf(-1), Text: "less than " + formatLimit(bounds[0])}
+		return value.Label{Order: math.Inf(-1), Text: "less than " + formatLimit(bounds[0])}
 	case len(bounds):
-		return Label{Order: bounds[i-1], Text: formatLimit(bounds[i-1]) + " or more"}
+		return value.Label{Order: bounds[i-1], Text: formatLimit(bounds[i-1]) + " or more"}
 	}
-	return Label{Order: bounds[i-1], Text: formatLimit(bounds[i-1]) + " to " + formatLimit(bounds[i])}
+	return value.Label{Order: bounds[i-1], Text: formatLimit(bounds[i-1]) + " to " + formatLimit(bounds[i])}
 }
 
 // formatLimit writes a limit without the error of a multiplication: 0.3 and not 0.30000000000000004.
@@ -264,7 +255,7 @@ func (g *Groups) ofTimes(w *Worker, s *segment.Section, field Field, f *function
 			dst[i] = recent.group
 			continue
 		}
-		dst[i] = g.Of(f.apply(Moment{Micros: t}))
+		dst[i] = g.Of(f.apply(value.Moment{Micros: t}))
 		if f.isSameIn(quarter) {
 			*recent = recentNumber{bits: quarter, group: dst[i]}
 		}
@@ -370,7 +361,7 @@ func (w *Worker) computedNumbers(s *segment.Section, field Field, out []float64,
 		return err
 	}
 	for i, group := range e.results {
-		out[i] = asFloat(groups.Value(group))
+		out[i] = value.Float(groups.Value(group))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/engine/query/parser"
+	"spoor/engine/value"
 	"spoor/segment/batch"
 )
 
@@ -17,7 +18,7 @@ func TestQuartersWithAChangeOfTheClockAreNotKept(t *testing.T) {
 		return uint64(at.UnixMicro()-batch.MinTime) / quarterHour
 	}
 	in := func(zone string) *function {
-		location, err := parser.LoadZone(zone)
+		location, err := value.LoadZone(zone)
 		require.NoError(t, err)
 		return &function{location: location}
 	}
@@ -58,6 +59,6 @@ func TestBuckets(t *testing.T) {
 		{0, []float64{0, 7}, "0 to 7"},
 		{7, []float64{0, 7}, "7 or more"},
 	} {
-		require.Equal(t, c.want, bucketOf(c.v, c.bounds).(Label).Text)
+		require.Equal(t, c.want, bucketOf(c.v, c.bounds).(value.Label).Text)
 	}
 }

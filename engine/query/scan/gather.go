@@ -7,7 +7,7 @@ import (
 	"unsafe"
 
 	"spoor/engine/query/kernel"
-	"spoor/engine/query/parser"
+	"spoor/engine/value"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -592,30 +592,9 @@ func (e *evaluator) numbersOf(texts *batch.Texts) []float64 {
 	}
 	numbers := grow(e.written.numbers, texts.Len())
 	for i := range numbers {
-		numbers[i] = numberIn(texts.At(i))
+		numbers[i] = value.NumberIn(texts.At(i))
 	}
 	e.written.texts = texts
 	e.written.numbers = numbers
 	return numbers
-}
-
-// numberIn returns the number that a text is written like, or NaN.
-func numberIn(text []byte) float64 {
-	if !parser.IsNumber(text) {
-		return math.NaN()
-	}
-	return asFloat(parseNumber(text))
-}
-
-// asFloat returns a number as a float64, and NaN for a value of any other type.
-func asFloat(value any) float64 {
-	switch n := value.(type) {
-	case float64:
-		return n
-	case int64:
-		return float64(n)
-	case BigInt:
-		return n.Num
-	}
-	return math.NaN()
 }

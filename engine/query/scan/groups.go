@@ -2,11 +2,11 @@ package scan
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"math"
 	"strconv"
 	"time"
 
+	"spoor/engine/value"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -17,13 +17,13 @@ type Groups struct {
 	byText map[string]uint32
 	byNum  map[uint64]uint32
 	byTime map[int64]uint32
-	values []any // string, float64, int64, BigInt, bool, Moment, Label or json text (RawJSON); values[0] is nil
+	values []any // string, float64, int64, value.BigInt, bool, value.Moment, value.Label or json text (value.RawJSON); values[0] is nil
 	recent []recentNumber
 	tables map[textsOf][]uint32 // groups by code of a dictionary; 0 for codes that were not seen
 	table  []uint32             // the same for other texts
 	byCode codeTables           // for fields that have only texts
 
-	byLabel  map[Label]uint32
+	byLabel  map[value.Label]uint32
 	computed *computed // of a field with a function
 }
 
@@ -43,30 +43,18 @@ type textsOf struct {
 	kind  batch.Kind
 }
 
-// RawJSON is an array or empty object, as JSON.
-type RawJSON string
-
-// Moment is the value of a field that is a time.
-type Moment struct {
-	Micros int64
-	Text   string // RFC 3339, in the time zone of the query
-}
-
-// MarshalJSON writes the text.
-func (m Moment) MarshalJSON() ([]byte, error) { return json.Marshal(m.Text) }
-
 // NewGroups returns an empty numbering.
 func NewGroups() *Groups {
 	return &Groups{
 		byText: map[string]uint32{}, byNum: map[uint64]uint32{}, byTime: map[int64]uint32{},
-		values: []any{nil}, tables: map[textsOf][]uint32{}, byLabel: map[Label]uint32{},
+		values: []any{nil}, tables: map[textsOf][]uint32{}, byLabel: map[value.Label]uint32{},
 	}
 }
 
 // Len returns the number of groups, including the missing value.
 func (g *Groups) Len() int { return len(g.values) }
 
-// Value returns the value of a group: nil, string, float64, int64, BigInt, bool, Moment, Label or RawJSON.
+// Value returns the value of a group: nil, string, float64, int64, value.BigInt, bool, value.Moment, value.Label or value.RawJSON.
 func (g *Groups) Value(i uint32) any { return g.values[i] }
 
 // Of returns the group of a value, which has one of the types that Value returns.
@@ -80,15 +68,15 @@ func (g *Groups) Of(v any) uint32 {
 		return g.number(v)
 	case int64:
 		return g.text(batch.KindInt, strconv.AppendInt(nil, v, 10))
-	case BigInt:
+	case value.BigInt:
 		return g.valueOf(batch.KindNumText, []byte(v.Digits), v)
 	case bool:
 		return g.bool(v)
-	case RawJSON:
+	case value.RawJSON:
 		return g.text(batch.KindJSON, []byte(v))
-	case Moment:
+	case value.Moment:
 		return g.moment(v.Micros, func() string { return v.Text })
-	case Label:
+	case value.Label:
 		i, ok := g.byLabel[v]
 		if !ok {
 			i = uint32(len(g.values))
@@ -102,13 +90,13 @@ func (g *Groups) Of(v any) uint32 {
 
 func (g *Groups) text(kind batch.Kind, text []byte) uint32 {
 	if kind == batch.KindNumText {
-		return g.Of(parseNumber(text))
+		return g.Of(value.ParseNumber(text))
 	}
 	return g.valueOf(kind, text, nil)
 }
 
-// valueOf returns the group of a kind and text. A new group gets value, or what the text says if that is nil.
-func (g *Groups) valueOf(kind batch.Kind, text []byte, value any) uint32 {
+// valueOf returns the group of a kind and text. A new group gets v, or what the text says if that is nil.
+func (g *Groups) valueOf(kind batch.Kind, text []byte, v any) uint32 {
 	key := make([]byte, 0, 64)
 	key = append(append(key, byte(kind)), text...)
 	if i, ok := g.byText[string(key)]; ok {
@@ -117,17 +105,17 @@ func (g *Groups) valueOf(kind batch.Kind, text []byte, value any) uint32 {
 	i := uint32(len(g.values))
 	g.byText[string(key)] = i
 	switch {
-	case value != nil:
+	case v != nil:
 	case kind == batch.KindJSON:
-		value = RawJSON(text)
+		v = value.RawJSON(text)
 	case kind == batch.KindInt:
-		value, _ = strconv.ParseInt(string(text), 10, 64)
+		v, _ = strconv.ParseInt(string(text), 10, 64)
 	case kind == batch.KindBool:
-		value = text[0] == 1
+		v = text[0] == 1
 	default:
-		value = string(text)
+		v = string(text)
 	}
-	g.values = append(g.values, value)
+	g.values = append(g.values, v)
 	return i
 }
 
@@ -161,7 +149,7 @@ func (g *Groups) moment(micros int64, text func() string) uint32 {
 	if !ok {
 		i = uint32(len(g.values))
 		g.byTime[micros] = i
-		g.values = append(g.values, Moment{Micros: micros, Text: text()})
+		g.values = append(g.values, value.Moment{Micros: micros, Text: text()})
 	}
 	return i
 }
@@ -340,9 +328,6 @@ func (g *Groups) tableOf(c segment.Column, texts *batch.Texts, kind batch.Kind) 
 	}
 	return table, nil
 }
-
-// MarshalJSON returns the value itself.
-func (r RawJSON) MarshalJSON() ([]byte, error) { return []byte(r), nil }
 
 // Tuples numbers the distinct combinations of several fields, from 0.
 type Tuples struct {

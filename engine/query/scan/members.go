@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"spoor/engine/value"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -150,7 +151,7 @@ func (m *Members) readArrays(w *Worker, s *segment.Section, from, to int) error 
 			return err
 		}
 		for i, k := range e.keys {
-			if array, ok := m.array.Trait.values[m.array.Trait.codes[segment.KeyPerson(k)]].(RawJSON); ok {
+			if array, ok := m.array.Trait.values[m.array.Trait.codes[segment.KeyPerson(k)]].(value.RawJSON); ok {
 				m.arrays[i] = []byte(array)
 			}
 		}
@@ -228,20 +229,20 @@ func (m *Members) Numbers(w *Worker, s *segment.Section, field Field, dst []floa
 }
 
 // numberInJSON returns the number that a query sees in a JSON value, or NaN.
-func numberInJSON(value []byte, f *function) float64 {
+func numberInJSON(raw []byte, f *function) float64 {
 	if f == nil {
-		if v, ok := shortNumber(value); ok {
+		if v, ok := shortNumber(raw); ok {
 			return v
 		}
 	}
-	v := fromJSON(value)
+	v := fromJSON(raw)
 	if f != nil {
 		v = f.apply(v)
 	}
 	if text, ok := v.(string); ok {
-		return numberIn([]byte(text))
+		return value.NumberIn([]byte(text))
 	}
-	return asFloat(v)
+	return value.Float(v)
 }
 
 // ofJSON returns the group of a JSON value, or of what a function makes of it.
@@ -335,48 +336,48 @@ func (t *Test) acceptsJSON(value []byte) bool {
 }
 
 // acceptsValue tests a value of a type that Groups.Value returns.
-func (t *Test) acceptsValue(value any) bool {
-	switch v := value.(type) {
+func (t *Test) acceptsValue(v any) bool {
+	switch v := v.(type) {
 	case string:
 		return t.Text != nil && t.Text([]byte(v))
-	case Label:
+	case value.Label:
 		return t.Text != nil && t.Text([]byte(v.Text))
 	case float64:
 		return t.Number != nil && t.Number(v)
 	case int64:
 		return t.Int != nil && t.Int(v)
-	case BigInt:
+	case value.BigInt:
 		if t.Big != nil {
 			return t.Big(v)
 		}
 		return t.Number != nil && t.Number(v.Num)
 	case bool:
 		return t.Bool != nil && t.Bool(v)
-	case RawJSON:
+	case value.RawJSON:
 		return t.JSON != nil && t.JSON([]byte(v))
 	}
 	return false
 }
 
-// fromJSON returns the value that a query sees: nil for a missing value, null, and objects with members.
-func fromJSON(value []byte) any {
-	if len(value) == 0 {
+// fromJSON returns the raw that a query sees: nil for a missing raw, null, and objects with members.
+func fromJSON(raw []byte) any {
+	if len(raw) == 0 {
 		return nil
 	}
-	switch value[0] {
+	switch raw[0] {
 	case '"':
-		return string(unquote(value))
+		return string(unquote(raw))
 	case 't', 'f':
-		return value[0] == 't'
+		return raw[0] == 't'
 	case 'n':
 		return nil
 	case '[', '{':
-		if isFullObject(value) {
+		if isFullObject(raw) {
 			return nil
 		}
-		return RawJSON(value)
+		return value.RawJSON(raw)
 	}
-	return parseNumber(value)
+	return value.ParseNumber(raw)
 }
 
 func isFullObject(value []byte) bool {

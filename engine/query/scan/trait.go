@@ -1,10 +1,12 @@
 package scan
 
 import (
+	"encoding/json"
 	"slices"
 
 	"spoor/engine/event"
 	"spoor/engine/person"
+	"spoor/engine/value"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -21,20 +23,7 @@ type Trait struct {
 func NewTrait(c *person.TraitColumn) *Trait {
 	t := &Trait{codes: c.Codes, leaves: c.Values, values: make([]any, len(c.Values)+1)}
 	for i := range c.Values {
-		switch l := &c.Values[i]; l.Kind {
-		case batch.KindString:
-			t.values[i+1] = string(l.Text)
-		case batch.KindNumber:
-			t.values[i+1] = l.Num
-		case batch.KindInt:
-			t.values[i+1] = l.Int
-		case batch.KindNumText:
-			t.values[i+1] = parseNumber(l.Text)
-		case batch.KindBool:
-			t.values[i+1] = l.Bool
-		case batch.KindJSON:
-			t.values[i+1] = RawJSON(l.Text)
-		}
+		t.values[i+1] = ValueOf(&c.Values[i])
 	}
 	t.readNumbers()
 	return t
@@ -44,21 +33,7 @@ func NewTrait(c *person.TraitColumn) *Trait {
 func NewValues(codes []uint32, values []any) *Trait {
 	t := &Trait{codes: codes, values: values, leaves: make([]event.Leaf, len(values)-1)}
 	for i := range t.leaves {
-		l := &t.leaves[i]
-		switch v := values[i+1].(type) {
-		case string:
-			l.Kind, l.Text = batch.KindString, []byte(v)
-		case float64:
-			l.Kind, l.Num = batch.KindNumber, v
-		case int64:
-			l.Kind, l.Int = batch.KindInt, v
-		case BigInt:
-			l.Kind, l.Text = batch.KindNumText, []byte(v.Digits)
-		case bool:
-			l.Kind, l.Bool = batch.KindBool, v
-		case RawJSON:
-			l.Kind, l.Text = batch.KindJSON, []byte(v)
-		}
+		t.leaves[i] = leafOf(values[i+1])
 	}
 	t.readNumbers()
 	return t
@@ -67,9 +42,9 @@ func NewValues(codes []uint32, values []any) *Trait {
 func (t *Trait) readNumbers() {
 	t.number = make([]float64, len(t.values))
 	for code, v := range t.values {
-		t.number[code] = asFloat(v)
+		t.number[code] = value.Float(v)
 		if text, ok := v.(string); ok {
-			t.number[code] = numberIn([]byte(text))
+			t.number[code] = value.NumberIn([]byte(text))
 		}
 	}
 }
@@ -160,4 +135,57 @@ func (t *Trait) numbers(keys []uint64, out []float64) {
 	for i, k := range keys {
 		out[i] = t.number[t.codes[segment.KeyPerson(k)]]
 	}
+}
+
+// ValueOf returns a stored value as package value has it.
+func ValueOf(l *event.Leaf) any {
+	switch l.Kind {
+	case batch.KindString:
+		return string(l.Text)
+	case batch.KindNumber:
+		return l.Num
+	case batch.KindInt:
+		return l.Int
+	case batch.KindNumText:
+		return value.ParseNumber(l.Text)
+	case batch.KindBool:
+		return l.Bool
+	case batch.KindJSON:
+		return value.RawJSON(l.Text)
+	}
+	return nil
+}
+
+// leafOf is the inverse of ValueOf.
+func leafOf(v any) event.Leaf {
+	switch v := v.(type) {
+	case string:
+		return event.Leaf{Kind: batch.KindString, Text: []byte(v)}
+	case float64:
+		return event.Leaf{Kind: batch.KindNumber, Num: v}
+	case int64:
+		return event.Leaf{Kind: batch.KindInt, Int: v}
+	case value.BigInt:
+		return event.Leaf{Kind: batch.KindNumText, Text: []byte(v.Digits)}
+	case bool:
+		return event.Leaf{Kind: batch.KindBool, Bool: v}
+	case value.RawJSON:
+		return event.Leaf{Kind: batch.KindJSON, Text: []byte(v)}
+	}
+	return event.Leaf{Kind: batch.KindNull}
+}
+
+// AcceptsValue is Accepts for a value of package value, in which nil is an explicit null, or for a decoded JSON array or object.
+func (t *Test) AcceptsValue(v any) bool {
+	switch v := v.(type) {
+	case []any, map[string]any:
+		encoded, err := json.Marshal(v)
+		if err != nil || isFullObject(encoded) {
+			return t.Object
+		}
+		return t.JSON != nil && t.JSON(encoded)
+	case nil:
+		return t.Null
+	}
+	return t.acceptsValue(v)
 }

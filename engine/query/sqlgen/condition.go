@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"spoor/engine/query/parser"
+	values "spoor/engine/value"
 )
 
 // condition returns a SQL condition that is never null.
@@ -114,6 +115,16 @@ func (w *writer) inOrder(text string, op parser.CompareOp, l *parser.Literal) st
 	if l.Kind != parser.LitString {
 		return "false"
 	}
+	if operand := values.NewOperand(op, l.Text, w.q.Location()); operand.IsVersion() {
+		pattern, ok := operand.Pattern()
+		if !ok {
+			panic(refuse("the order of prereleases such as %s", l.Text))
+		}
+		if pattern.Except != "" {
+			return "NOT (" + fmt.Sprintf(w.matches, text, w.d.quoted(pattern.Except)) + ")"
+		}
+		return fmt.Sprintf(w.matches, text, w.d.quoted(pattern.Match))
+	}
 	pad := func(digits string) string { return strings.Repeat("0", max(0, 18-len(digits))) + digits }
 	padded := w.d.quoted(digitsInText.ReplaceAllStringFunc(l.Text, func(digits string) string {
 		if digits = strings.TrimLeft(digits, "0"); len(digits) > 18 {
@@ -124,7 +135,7 @@ func (w *writer) inOrder(text string, op parser.CompareOp, l *parser.Literal) st
 	value := fmt.Sprintf(w.padded, text)
 	strict := strings.TrimSuffix(op.String(), "=")
 	condition := fmt.Sprintf("(%s %s %s OR %s = %s AND %s %s %s)", value, strict, padded, value, padded, text, op, w.d.quoted(l.Text))
-	at, isTime := parser.ParseTime(l.Text)
+	at, isTime := values.ParseTime(l.Text)
 	if !isTime {
 		return condition
 	}

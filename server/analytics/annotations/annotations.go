@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"spoor/engine/value"
 	"spoor/server/core/api"
 	"spoor/server/ingestion/governance"
 )
@@ -135,12 +136,8 @@ func readTime(text string, standard time.Time) (time.Time, error) {
 	if text == "" {
 		return standard, nil
 	}
-	for _, layout := range []string{time.RFC3339, time.DateOnly} {
-		at, err := time.Parse(layout, text)
-		at = at.UTC() // which can have another year
-		if err == nil && at.Year() >= 1 && at.Before(distantFuture) {
-			return at, nil
-		}
+	if at, ok := value.ParseUTC(text); ok && at.Year() >= 1 && at.Before(distantFuture) {
+		return at, nil
 	}
 	return time.Time{}, invalid("%.40q is not a time; write 2026-05-01T10:00:00Z or 2026-05-01", text)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"spoor/engine/query/feature"
-	"spoor/engine/query/parser"
+	"spoor/engine/value"
 	"spoor/server/archive/parquet"
 	"spoor/server/core/api"
 	"spoor/server/delivery/export"
@@ -73,7 +73,7 @@ func ReadLabels(body []byte) (*Labels, error) {
 			return nil, badLabels("%v", err)
 		}
 		line, _ := r.FieldPos(0)
-		at, ok := parser.ParseTime(row[l.timeAt])
+		at, ok := value.ParseTime(row[l.timeAt])
 		if !ok {
 			return nil, badLabels("line %d: %.40q is not a time; write 2026-05-01 or 2026-05-01T10:00:00Z", line, row[l.timeAt])
 		}

@@ -3,26 +3,34 @@ package flags
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"spoor/engine/query/parser"
+	"spoor/engine/query/scan"
 )
 
-// condition is the condition of a rule in the form that GrowthBook's SDKs evaluate: MongoDB's query operators on the
-// attributes of a person.
+// condition is the condition of a rule. The server decides it with the tests that queries use, so it means the same in both.
 type condition struct {
-	json map[string]any // nil: always true
+	holds predicate // nil: always true
+	// exported is the same condition for SDKs; nil if they could decide differently.
+	exported map[string]any
 	// attributes are the paths that it reads.
 	attributes []string
 	cohorts    []*parser.InCohort
 }
 
-// cohortsAttribute is the attribute that lists the cohorts of a person. Only the server knows it.
-const cohortsAttribute = "spoorCohorts"
+// predicate decides a condition for the attributes of a person.
+type predicate func(attributes map[string]any) bool
 
-// readCondition translates a condition of the query language. Fields are attributes that the app sends, or traits:
+// Attributes that only the server knows.
+const (
+	cohortsAttribute = "spoorCohorts" // the names of the cohorts that a person is in
+	rulesAttribute   = "spoorRules"   // the rules whose conditions a person meets; see compiled.conditions
+)
+
+// readCondition compiles a condition of the query language. Fields are attributes that the app sends, or traits:
 // `plan` and `user.plan` mean the same.
 func readCondition(text string) (*condition, error) {
 	c := &condition{}
@@ -42,8 +50,67 @@ func readCondition(text string) (*condition, error) {
 		where = q.Where
 	}
 	var err error
-	c.json, err = c.translate(where)
+	c.holds, err = c.compile(where)
+	c.exported = export(where)
 	return c, err
+}
+
+var compiler = scan.Compiler{Location: time.UTC, Coerce: true}
+
+func (c *condition) compile(e parser.Expr) (predicate, error) {
+	switch e := e.(type) {
+	case *parser.And:
+		return c.combine(e.Terms, false)
+	case *parser.Or:
+		return c.combine(e.Terms, true)
+	case *parser.Not:
+		term, err := c.compile(e.Term)
+		return func(attributes map[string]any) bool { return !term(attributes) }, err
+	case *parser.InCohort:
+		name := cohortName(e)
+		if !slices.ContainsFunc(c.cohorts, func(other *parser.InCohort) bool { return cohortName(other) == name }) {
+			c.cohorts = append(c.cohorts, e)
+		}
+		return func(attributes map[string]any) bool {
+			names, _ := attributes[cohortsAttribute].([]any)
+			return slices.Contains(names, any(name)) != e.Negated
+		}, nil
+	}
+	field, test, negated := compiler.Test(e)
+	if field == nil {
+		return nil, errors.New("this condition is not possible for flags")
+	}
+	path, err := attributeOf(field)
+	if err != nil {
+		return nil, err
+	}
+	c.attributes = append(c.attributes, path)
+	keys := strings.Split(path, ".")
+	return func(attributes map[string]any) bool {
+		var found any = attributes
+		for _, key := range keys {
+			object, _ := found.(map[string]any)
+			var exists bool
+			if found, exists = object[key]; !exists {
+				return negated
+			}
+		}
+		return test.AcceptsValue(found) != negated
+	}, nil
+}
+
+// combine joins terms. One that has the deciding result decides the whole: false for `and`, true for `or`.
+func (c *condition) combine(terms []parser.Expr, deciding bool) (predicate, error) {
+	all := make([]predicate, len(terms))
+	for i, term := range terms {
+		var err error
+		if all[i], err = c.compile(term); err != nil {
+			return nil, err
+		}
+	}
+	return func(attributes map[string]any) bool {
+		return slices.ContainsFunc(all, func(holds predicate) bool { return holds(attributes) == deciding }) == deciding
+	}, nil
 }
 
 // withoutFrame corrects the position in an error of the parser.
@@ -59,131 +126,12 @@ func withoutFrame(err error, frame int) error {
 	return &shown
 }
 
-func (c *condition) translate(e parser.Expr) (map[string]any, error) {
-	switch e := e.(type) {
-	case *parser.And:
-		return c.combine("$and", e.Terms)
-	case *parser.Or:
-		return c.combine("$or", e.Terms)
-	case *parser.Not:
-		term, err := c.translate(e.Term)
-		return map[string]any{"$not": term}, err
-	case *parser.Compare:
-		return c.compare(e)
-	case *parser.In:
-		values, err := valuesOf(e.Values)
-		if err != nil {
-			return nil, err
-		}
-		return c.test(&e.Field, map[bool]string{false: "$in", true: "$nin"}[e.Negated], values)
-	case *parser.Match:
-		operator := "$regex"
-		if e.IgnoreCase {
-			operator = "$regexi"
-		}
-		return c.test(&e.Field, operator, expressionOf(e))
-	case *parser.Exists:
-		return c.test(&e.Field, "$exists", !e.Missing)
-	case *parser.InCohort:
-		if !slices.ContainsFunc(c.cohorts, func(other *parser.InCohort) bool { return cohortName(other) == cohortName(e) }) {
-			c.cohorts = append(c.cohorts, e)
-		}
-		operator := "$in"
-		if e.Negated {
-			operator = "$nin"
-		}
-		return map[string]any{cohortsAttribute: map[string]any{operator: []any{cohortName(e)}}}, nil
-	}
-	return nil, errors.New("this condition is not possible for flags")
-}
-
 // cohortName tells cohorts apart: the name of a saved one, or the query of another.
 func cohortName(c *parser.InCohort) string {
 	if c.Users != nil {
 		return "(" + c.Users.String() + ")"
 	}
 	return c.Name
-}
-
-func (c *condition) combine(operator string, terms []parser.Expr) (map[string]any, error) {
-	all := make([]any, len(terms))
-	for i, term := range terms {
-		one, err := c.translate(term)
-		if err != nil {
-			return nil, err
-		}
-		all[i] = one
-	}
-	return map[string]any{operator: all}, nil
-}
-
-var orders = map[parser.CompareOp]string{
-	parser.Less: "lt", parser.LessEqual: "lte", parser.Greater: "gt", parser.GreaterEqual: "gte",
-}
-
-func (c *condition) compare(e *parser.Compare) (map[string]any, error) {
-	if _, err := attributeOf(&e.Field); err != nil {
-		return nil, err
-	}
-	switch {
-	case e.Op == parser.Equal || e.Op == parser.NotEqual:
-		values, err := valuesOf([]parser.Literal{e.Value})
-		if err != nil {
-			return nil, err
-		}
-		return c.test(&e.Field, map[bool]string{true: "$in", false: "$nin"}[e.Op == parser.Equal], values)
-	case e.Value.Kind == parser.LitNumber:
-		return c.test(&e.Field, "$"+orders[e.Op], e.Value.Num)
-	case e.Value.Kind == parser.LitString: // like versions: 1.10 is above 1.9
-		return c.test(&e.Field, "$v"+orders[e.Op], e.Value.Text)
-	}
-	return nil, fmt.Errorf("%s has no order for flags", &e.Field)
-}
-
-// valuesOf returns the values that equal one of the literals. A number can have been sent as text.
-func valuesOf(literals []parser.Literal) ([]any, error) {
-	var values []any
-	for _, l := range literals {
-		switch l.Kind {
-		case parser.LitString:
-			values = append(values, l.Text)
-		case parser.LitNumber:
-			values = append(values, l.Num, l.Text)
-		case parser.LitBool:
-			values = append(values, l.Bool)
-		case parser.LitNull:
-			return nil, errors.New("null is not possible for flags; write exists or missing")
-		default:
-			return nil, errors.New("times are not possible for flags; use from and until of the rule")
-		}
-	}
-	return values, nil
-}
-
-func expressionOf(e *parser.Match) string {
-	text := regexp.QuoteMeta(e.Text)
-	switch e.Op {
-	case parser.StartsWith:
-		return "^" + text
-	case parser.EndsWith:
-		return text + "$"
-	case parser.Is:
-		return "^" + text + "$"
-	case parser.Matches:
-		return e.Text
-	}
-	return text
-}
-
-func (c *condition) test(f *parser.Field, operator string, value any) (map[string]any, error) {
-	path, err := attributeOf(f)
-	if err != nil {
-		return nil, err
-	}
-	if !slices.Contains(c.attributes, path) {
-		c.attributes = append(c.attributes, path)
-	}
-	return map[string]any{path: map[string]any{operator: value}}, nil
 }
 
 // attributeOf returns the path of the attribute that a field stands for.

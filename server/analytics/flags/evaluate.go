@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/growthbook/growthbook-golang"
 
@@ -20,6 +19,7 @@ import (
 	"spoor/engine/person"
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/scan"
 	"spoor/segment/batch"
 	"spoor/server/ingestion/governance"
 )
@@ -274,6 +274,15 @@ func (e *evaluation) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var met []any
+	for _, name := range e.names {
+		for rule, holds := range r.flags[name].conditions {
+			if holds(attributes) {
+				met = append(met, rule)
+			}
+		}
+	}
+	attributes[rulesAttribute] = met
 	client, err := r.client.WithAttributes(attributes)
 	if err == nil && len(e.has) > 0 {
 		client, err = client.WithForcedVariations(r.forced(e.names, e.has))
@@ -303,6 +312,7 @@ func (e *evaluation) attributes(ctx context.Context) (attributes map[string]any,
 	if attributes == nil {
 		attributes = map[string]any{}
 	}
+	delete(attributes, cohortsAttribute)
 	e.id = cmp.Or(who.AnonymousID, who.UserID)
 	e.has = map[string]string{}
 	if !who.isNobody() {
@@ -316,7 +326,7 @@ func (e *evaluation) attributes(ctx context.Context) (attributes map[string]any,
 			if experiment, isAssignment := experiments[trait.Path]; isAssignment {
 				e.has[experiment] = string(trait.Text)
 			} else {
-				nested(attributes, trait.Path, valueOf(trait))
+				nested(attributes, trait.Path, scan.ValueOf(trait))
 			}
 		}
 		if isKnown && len(e.rules.cohorts) > 0 {
@@ -446,20 +456,3 @@ func (c *compiled) result(found *growthbook.FeatureResult) Result {
 
 // percentShown reports whether a rollout divides people.
 func (r *Rule) percentShown() bool { return r.Percent != nil && *r.Percent < 100 || len(r.Steps) > 0 }
-
-// valueOf returns a trait as a value of JSON.
-func valueOf(l *event.Leaf) any {
-	switch l.Kind {
-	case batch.KindString:
-		return string(l.Text)
-	case batch.KindNumber:
-		return l.Num
-	case batch.KindInt:
-		return float64(l.Int)
-	case batch.KindBool:
-		return l.Bool
-	}
-	var value any
-	_ = json.Unmarshal(l.Text, &value) // arrays, null and long numbers are stored as valid JSON
-	return value
-}

@@ -18,6 +18,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"spoor/engine/query/parser"
+	"spoor/engine/value"
 	"spoor/server/core/api"
 	"spoor/server/ingestion/governance"
 )
@@ -205,7 +206,7 @@ func (r *Rule) percentAt(now time.Time) float64 {
 		percent = *r.Percent
 	}
 	for _, step := range r.Steps { // in the order of their times
-		if at, err := time.Parse(time.RFC3339, step.At); err == nil && !at.After(now) {
+		if at, ok := value.ParseUTC(step.At); ok && !at.After(now) {
 			percent = step.Percent
 		}
 	}
@@ -399,8 +400,8 @@ func parseTime(what, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	at, err := time.Parse(time.RFC3339, text)
-	if err != nil {
+	at, ok := value.ParseUTC(text)
+	if !ok {
 		return at, fmt.Errorf("%s: %.40q is not a time; write 2026-05-01T10:00:00Z", what, text)
 	}
 	return at, nil

@@ -38,11 +38,14 @@ type rules struct {
 // compiled is a flag in rules.
 type compiled struct {
 	*Flag
-	variants  []Variant
-	standard  int
-	rules     map[string]*Rule // by the ID of the feature's rule
-	isPrivate bool             // only the server can evaluate it
-	onlyOne   bool             // everybody has the same variant
+	variants []Variant
+	standard int
+	rules    map[string]*Rule // by the ID of the feature's rule
+	// conditions are those of the rules, by the name that rulesAttribute has for them. The server decides them, and leaves only
+	// the rest to GrowthBook: shares, experiments and required flags.
+	conditions map[string]predicate
+	isPrivate  bool // only the server can evaluate it
+	onlyOne    bool // everybody has the same variant
 }
 
 // feature is a flag in GrowthBook's format: https://docs.growthbook.io/lib/build-your-own
@@ -67,6 +70,8 @@ type featureRule struct {
 	Meta       []variation       `json:"meta,omitempty"`
 	Namespace  []any             `json:"namespace,omitempty"`
 	Phase      string            `json:"phase,omitempty"`
+
+	exported map[string]any // replaces Condition in the payload for SDKs
 }
 
 type parentCondition struct {
@@ -96,7 +101,7 @@ func compile(documents []governance.Document, now time.Time, log *slog.Logger) (
 			log.Error("cannot use a flag", "error", err)
 			continue
 		}
-		c := &compiled{Flag: f, variants: f.variants(), standard: f.standard(), rules: map[string]*Rule{}}
+		c := &compiled{Flag: f, variants: f.variants(), standard: f.standard(), rules: map[string]*Rule{}, conditions: map[string]predicate{}}
 		if features[f.Name], err = r.feature(c, now); err != nil {
 			log.Error("cannot use a flag", "flag", f.Name, "error", err)
 			delete(features, f.Name)
@@ -117,6 +122,10 @@ func compile(documents []governance.Document, now time.Time, log *slog.Logger) (
 		return nil, fmt.Errorf("read flags: %w", err)
 	}
 	for _, name := range r.names {
+		for i := range features[name].Rules {
+			rule := &features[name].Rules[i]
+			rule.Condition = rule.exported
+		}
 		if r.flags[name].isPrivate {
 			r.left = append(r.left, name)
 			delete(features, name)
@@ -144,7 +153,12 @@ func (r *rules) feature(c *compiled, now time.Time) (*feature, error) {
 		}
 		r.attributes = append(r.attributes, where.attributes...)
 		r.cohorts = append(r.cohorts, where.cohorts...)
-		out := featureRule{ID: strconv.Itoa(i), Condition: where.json, HashAttribute: rule.Unit, HashVersion: hashVersion}
+		out := featureRule{ID: strconv.Itoa(i), exported: where.exported, HashAttribute: rule.Unit, HashVersion: hashVersion}
+		if where.holds != nil {
+			name := c.Name + " " + out.ID
+			c.conditions[name] = where.holds
+			out.Condition = mongo{rulesAttribute: mongo{"$in": []string{name}}}
+		}
 		if rule.isPersonal() {
 			out.HashAttribute = personAttribute
 		}
@@ -162,8 +176,8 @@ func (r *rules) feature(c *compiled, now time.Time) (*feature, error) {
 			}
 		}
 		dividesPeople := out.Coverage != nil || rule.IsExperiment()
-		c.isPrivate = c.isPrivate || len(where.cohorts) > 0 || dividesPeople && rule.isPersonal()
-		c.onlyOne = c.onlyOne && where.json == nil && !dividesPeople
+		c.isPrivate = c.isPrivate || where.holds != nil && where.exported == nil || dividesPeople && rule.isPersonal()
+		c.onlyOne = c.onlyOne && where.holds == nil && !dividesPeople
 		f.Rules = append(f.Rules, out)
 	}
 	return f, nil

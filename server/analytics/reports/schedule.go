@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"spoor/engine/query/parser"
+	"spoor/engine/value"
 )
 
 // Schedule says when a report is sent, on the clock of a time zone.
@@ -28,7 +29,7 @@ func (s *Schedule) prepare() (err error) {
 	if s.Zone == "" {
 		s.Zone = parser.DefaultTZ
 	}
-	if s.loc, err = parser.LoadZone(s.Zone); err != nil {
+	if s.loc, err = value.LoadZone(s.Zone); err != nil {
 		return invalid(`unknown time zone %.60q; write a name such as "Europe/Berlin"`, s.Zone)
 	}
 	if s.Hour < 0 || s.Hour > 23 {

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"spoor/engine/value"
 	"spoor/server/core/api"
 	"spoor/server/delivery/export"
 )
@@ -89,10 +90,8 @@ func bad(format string, args ...any) error {
 }
 
 func readTime(what, text string) (time.Time, error) {
-	for _, form := range []string{time.RFC3339, time.DateOnly} {
-		if t, err := time.Parse(form, text); err == nil {
-			return t.UTC(), nil
-		}
+	if t, ok := value.ParseUTC(text); ok {
+		return t, nil
 	}
 	return time.Time{}, bad("invalid %s %.100q; write 2026-05-01, or 2026-05-01T10:00:00Z", what, text)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/google/uuid"
 
 	"spoor/engine/query"
+	"spoor/engine/value"
 	"spoor/server/core/api"
 	"spoor/server/delivery/feed"
 	"spoor/server/delivery/kafka"
@@ -340,8 +341,8 @@ type replayRequest struct {
 func (d *Destinations) Replay(c *api.Request) (any, error) {
 	var r replayRequest
 	err := json.Unmarshal(c.Body, &r, json.RejectUnknownMembers(true))
-	since, timeErr := time.Parse(time.RFC3339, r.Since)
-	if err != nil || r.Failed == (r.Since != "") || !r.Failed && timeErr != nil {
+	since, isTime := value.ParseUTC(r.Since)
+	if err != nil || r.Failed == (r.Since != "") || !r.Failed && !isTime {
 		return nil, api.Fail(http.StatusBadRequest, "bad_replay",
 			`the body must be {"since":"2026-05-01T00:00:00Z"}, or {"failed":true} for the events that were refused`)
 	}

@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"spoor/engine/event"
+	"spoor/engine/value"
 )
 
 // Time parses a time in any format that clients use, and returns it as JSON for the native API.
-// value is one of these as JSON:
+// sent is one of these as JSON:
 //
 //   - an RFC 3339 string; also without a time zone (UTC), with a space instead of T,
 //     with a time zone without a colon, or only a date
@@ -18,38 +19,34 @@ import (
 //
 // It also accepts what the native API repairs, such as Arabic digits. ok is false for anything else. An
 // absent, null or empty value returns nil and true.
-func Time(value []byte) (out []byte, ok bool) {
-	raw := Text(value)
+func Time(sent []byte) (out []byte, ok bool) {
+	raw := Text(sent)
 	if len(raw) > maxTimeBytes {
 		return nil, false
 	}
-	if len(raw) > len("2026-11-28T") && raw[10] == 'T' && len(raw)+2 == len(value) { // the usual format
+	if len(raw) > len("2026-11-28T") && raw[10] == 'T' && len(raw)+2 == len(sent) { // the usual format
 		if _, err := time.Parse(time.RFC3339Nano, string(raw)); err == nil {
-			return value, true
+			return sent, true
 		}
 	}
 	text := strings.TrimSpace(string(raw))
 	if text == "" {
-		return nil, len(value) == 0 || string(value) == "null" || value[0] == '"'
+		return nil, len(sent) == 0 || string(sent) == "null" || sent[0] == '"'
 	}
 	if date, err := time.Parse("20060102", text); err == nil {
 		return FormatTime(date), true
 	}
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
-		micros, ok := event.ParseUnixTime([]byte(text))
+		micros, ok := value.ParseUnixTime([]byte(text))
 		if !ok {
 			return nil, false
 		}
 		return FormatTime(time.UnixMicro(micros)), true
 	}
-	for _, layout := range timeLayouts {
-		t, err := time.Parse(layout, text)
-		if err != nil {
-			continue
-		}
-		if layout == time.RFC3339Nano && strings.IndexByte(text, 'T') == 10 {
-			return Quote(nil, []byte(text)), true
-		}
+	if _, ok := event.ParseTime([]byte(text)); ok { // it keeps its offset
+		return Quote(nil, []byte(text)), true
+	}
+	if t, ok := value.ParseUTC(text); ok {
 		return FormatTime(t), true
 	}
 	if event.CanRepairTime([]byte(text)) { // the native API does, and marks the event
@@ -71,21 +68,11 @@ func EventTime(value []byte) []byte {
 	return Quote(nil, text[:min(len(text), maxTimeBytes)])
 }
 
-// localLayouts are formats without a time zone.
-var localLayouts = []string{"2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999"}
-
 // Local parses a date and time without a time zone as UTC.
-func Local(value []byte) (t time.Time, ok bool) {
-	text := string(Text(value))
-	if len(text) > maxTimeBytes {
-		return t, false
-	}
-	for _, layout := range localLayouts {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, true
-		}
-	}
-	return t, false
+func Local(raw []byte) (t time.Time, ok bool) {
+	text := Text(raw)
+	parsed, ok := value.ParseTime(string(text))
+	return parsed.UTC(), ok && parsed.Local && len(text) > len(time.DateOnly)
 }
 
 const (
@@ -105,16 +92,6 @@ func ZoneOf(sent, now time.Time) time.Duration {
 
 // maxTimeBytes limits the length of a time.
 const maxTimeBytes = 100
-
-var timeLayouts = []string{
-	time.RFC3339Nano,
-	"2006-01-02T15:04:05.999999999Z0700",
-	"2006-01-02T15:04:05.999999999",
-	"2006-01-02 15:04:05.999999999Z07:00",
-	"2006-01-02 15:04:05.999999999",
-	"2006-01-02T15:04Z07:00",
-	"2006-01-02",
-}
 
 // FormatTime returns a time as JSON, with up to six fractional digits.
 func FormatTime(t time.Time) []byte {

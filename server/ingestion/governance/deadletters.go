@@ -9,7 +9,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"spoor/engine/deadletter"
-	"spoor/engine/event"
+	"spoor/engine/value"
 	"spoor/server/core/api"
 )
 
@@ -71,14 +71,10 @@ func letterFilter(c *api.Request) (f deadletter.Filter, err error) {
 		if text == "" {
 			continue
 		}
-		at, err := time.Parse(time.DateOnly, text)
-		if err != nil {
-			micros, ok := event.ParseTime([]byte(text))
-			if !ok {
-				return f, api.Fail(http.StatusBadRequest, "bad_time",
-					"invalid %s %q; use a date like 2026-05-01, or an RFC 3339 time", t.name, quoted(text))
-			}
-			at = time.UnixMicro(micros)
+		at, ok := value.ParseUTC(text)
+		if !ok {
+			return f, api.Fail(http.StatusBadRequest, "bad_time",
+				"invalid %s %q; use a date like 2026-05-01, or an RFC 3339 time", t.name, quoted(text))
 		}
 		*t.into = at.UnixMicro()
 	}

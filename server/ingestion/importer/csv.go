@@ -11,7 +11,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"spoor/engine/query/parser"
+	"spoor/engine/value"
 )
 
 // CSVOptions say how to read text and CSV. Zero values are detected, or have defaults.
@@ -135,7 +135,7 @@ func (r *csvReader) appendCell(c *column, cell []byte, line int64) {
 		c.numbers++
 		return
 	}
-	if c.guessed && looksNumeric(cell) && !parser.IsNumber(cell) {
+	if c.guessed && looksNumeric(cell) && !value.IsNumber(cell) {
 		if c.doubtful++; c.doubtful == 1 {
 			c.example = string(cell)
 		}

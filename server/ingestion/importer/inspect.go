@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"spoor/engine/value"
 	"spoor/server/ingestion/compat"
 )
 
@@ -230,11 +231,11 @@ func (s *fieldSample) decimal() string {
 	return ""
 }
 
-func (s *fieldSample) add(value jsontext.Value) {
-	if value.Kind() == 'n' {
+func (s *fieldSample) add(raw jsontext.Value) {
+	if raw.Kind() == 'n' {
 		return
 	}
-	text := textOf(value)
+	text := textOf(raw)
 	if text != "" {
 		s.values++
 	}
@@ -245,7 +246,7 @@ func (s *fieldSample) add(value jsontext.Value) {
 		s.amounts[parts[1]]++
 		s.hasCommas = s.hasCommas || parts[1] == "." && strings.Contains(text, ",")
 	}
-	if dayOrMonth.MatchString(text) {
+	if value.IsDayOrMonthFirst(text) {
 		s.dates = append(s.dates, text)
 	}
 	if len(text) > maxExampleBytes {
@@ -371,7 +372,7 @@ func suggestMapping(fields []Field, file string) map[string]any {
 	if mapping["timestamp"] == nil {
 		for _, f := range fields {
 			if _, err := (&Mapping{}).parseTime(cmp.Or(slices.Concat(f.Examples, []string{""})[0], "-")); err == nil &&
-				!numericTime.MatchString(f.Examples[0]) || f.TimeFormat != "" {
+				!value.IsNumber([]byte(f.Examples[0])) || f.TimeFormat != "" {
 				mapping["timestamp"] = f.Path
 				if f.TimeFormat != "" {
 					mapping["timeFormat"] = f.TimeFormat

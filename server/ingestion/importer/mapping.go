@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"spoor/engine/event"
-	"spoor/engine/query/parser"
+	"spoor/engine/value"
 	"spoor/segment/batch"
 	"spoor/server/ingestion/compat"
 )
@@ -76,10 +76,7 @@ type Mapping struct {
 	Separator  string `yaml:"separator"`  // of CSV
 	Encoding   string `yaml:"encoding"`
 
-	location    *time.Location  // of Timezone, or nil
-	layout      string          // of TimeFormat
-	lastLayout  int             // the index in localLayouts that worked last
-	zoneless    string          // the first time without a zone
+	times       value.TimeReader
 	untimed     int64           // number of events without a time
 	found       map[string]bool // the fields that records had
 	unconverted map[string]*unconverted
@@ -123,12 +120,12 @@ func (m *Mapping) prepare() (err error) {
 	m.unconverted = map[string]*unconverted{}
 	m.jsonTexts = map[string]bool{}
 	if m.Timezone != "" {
-		if m.location, err = parser.LoadZone(m.Timezone); err != nil {
+		if m.times.Location, err = value.LoadZone(m.Timezone); err != nil {
 			return fmt.Errorf("timezone: %w; write a name such as Europe/Berlin", err)
 		}
 	}
 	if m.TimeFormat != "" {
-		if m.layout, err = goLayout(m.TimeFormat); err != nil {
+		if err = m.times.SetFormat(m.TimeFormat); err != nil {
 			return err
 		}
 	}
@@ -481,4 +478,20 @@ func (m *Mapping) unused(out map[string]bool, record []byte) {
 	if json.Unmarshal(record, &f) == nil {
 		collect("", f)
 	}
+}
+
+// parseTime returns a time as RFC 3339. One that is written like that keeps its offset.
+func (m *Mapping) parseTime(text string) (rfc3339 string, err error) {
+	text = event.NormalizeTime(strings.TrimSpace(text))
+	if _, ok := event.ParseTime([]byte(text)); ok && m.TimeFormat == "" && text[len(text)-1] != 'z' {
+		return text, nil
+	}
+	t, err := m.times.Read(text)
+	if err != nil {
+		return "", err
+	}
+	if t = t.UTC(); t.Year() < 1900 || t.Year() > 2199 {
+		return "", fmt.Errorf("invalid time: the year %d is not between 1900 and 2199", t.Year())
+	}
+	return t.Format(time.RFC3339Nano), nil
 }

@@ -119,8 +119,8 @@ func NewPreview(s Source, keepRejects int) (*Preview, error) {
 	slices.Sort(p.Unused)
 	p.Warnings = append(p.Warnings, notes.warnings()...)
 	p.Warnings = append(p.Warnings, converterWarnings([]Source{s})...)
-	if mapping != nil && mapping.zoneless != "" {
-		p.Timezone = mapping.zone().String()
+	if mapping != nil && mapping.times.Zoneless != "" {
+		p.Timezone = mapping.times.Zone().String()
 	}
 	return p, nil
 }

@@ -1,4 +1,4 @@
-package parser
+package value
 
 import (
 	_ "embed"
@@ -27,10 +27,5 @@ func LoadZone(name string) (*time.Location, error) {
 	return loc, nil
 }
 
-// nearestZone is a hint for a name that is none.
-func nearestZone(name string) string {
-	if best := nearest(name, strings.Fields(zoneNames)); best != "" {
-		return `did you mean "` + best + `"?`
-	}
-	return `write a name of the IANA database, such as "Europe/Berlin" or "UTC"`
-}
+// ZoneNames returns the names that LoadZone knows.
+func ZoneNames() []string { return strings.Fields(zoneNames) }

@@ -1,4 +1,4 @@
-package importer
+package value
 
 import (
 	"cmp"
@@ -6,10 +6,32 @@ import (
 	"regexp"
 	"strings"
 	"time"
-
-	"spoor/engine/event"
-	"spoor/engine/query/parser"
 )
+
+// TimeReader reads the times of one file, in the notations that spreadsheets, databases and other products export. The zero
+// value is ready to use.
+type TimeReader struct {
+	// Location is the zone of times without one. nil means UTC, never the zone of the machine.
+	Location *time.Location
+	// Zoneless is the first time that was read without a zone or a format.
+	Zoneless string
+
+	format, layout string // see SetFormat
+	lastLayout     int    // the index in localLayouts that worked last
+}
+
+// SetFormat makes the reader accept only one format, which is written as for strptime.
+func (r *TimeReader) SetFormat(format string) (err error) {
+	r.format = format
+	r.layout, err = goLayout(format)
+	return err
+}
+
+// IsDayOrMonthFirst reports whether a date is written like 01/12/2026, which needs a format to be read.
+func IsDayOrMonthFirst(s string) bool { return dayOrMonth.MatchString(s) }
+
+// Zone returns the zone of times without one.
+func (r *TimeReader) Zone() *time.Location { return cmp.Or(r.Location, time.UTC) }
 
 // localLayouts are times without a zone. A year in front, points or the name of a month tell the day from
 // the month; 01/12/2026 has two meanings, so it is missing. Seconds may have a fraction.
@@ -46,88 +68,71 @@ var (
 	timeDirectives = regexp.MustCompile(`%.?`)
 )
 
-// parseTime returns a time as RFC 3339. A time without a zone is in the zone of the mapping, or else in
-// UTC, never in the zone of the machine.
-func (m *Mapping) parseTime(text string) (rfc3339 string, err error) {
-	text = event.NormalizeTime(strings.TrimSpace(spacesInTimes.Replace(text)))
-	if m.TimeFormat != "" {
-		t, err := time.ParseInLocation(m.layout, text, m.zone())
+// Read reads a time. Errors say what to add to the mapping of an import.
+func (r *TimeReader) Read(text string) (t time.Time, err error) {
+	text = strings.TrimSpace(spacesInTimes.Replace(text))
+	if r.format != "" {
+		t, err := time.ParseInLocation(r.layout, text, r.Zone())
 		if err != nil {
-			return "", fmt.Errorf("invalid time %.50q: the mapping says timeFormat: %q", text, m.TimeFormat)
+			return t, fmt.Errorf("invalid time %.50q: the mapping says timeFormat: %q", text, r.format)
 		}
-		return formatTime(t)
+		return t, nil
 	}
-	if _, ok := event.ParseTime([]byte(text)); ok && text[len(text)-1] != 'z' {
-		return text, nil
+	if iso, ok := ParseTime(text); ok && !iso.Local {
+		return iso.UTC(), nil
 	}
 	if numericTime.MatchString(text) {
-		return m.parseNumericTime(text)
+		return r.parseNumericTime(text)
 	}
 	local := text
-	zone := m.zone()
+	zone := r.Zone()
 	named := false
 	if parts := clockAndZone.FindStringSubmatch(text); parts != nil && parts[2]+parts[3] != "" {
 		local = parts[1]
 		named = true
-		if zone, err = m.zoneOf(cmp.Or(parts[2], parts[3])); err != nil {
-			return "", fmt.Errorf("invalid time %.50q: %w", text, err)
+		if zone, err = r.zoneOf(cmp.Or(parts[2], parts[3])); err != nil {
+			return t, fmt.Errorf("invalid time %.50q: %w", text, err)
 		}
 	}
 	for i := range localLayouts {
-		next := (m.lastLayout + i) % len(localLayouts)
+		next := (r.lastLayout + i) % len(localLayouts)
 		if t, err := time.ParseInLocation(localLayouts[next], local, zone); err == nil {
-			m.lastLayout = next
-			if !named && m.zoneless == "" {
-				m.zoneless = text
+			r.lastLayout = next
+			if !named && r.Zoneless == "" {
+				r.Zoneless = text
 			}
-			return formatTime(t)
+			return t, nil
 		}
 	}
 	if dayOrMonth.MatchString(text) {
-		return "", fmt.Errorf(`%.50q may begin with the day or the month; add timeFormat to the mapping, `+
+		return t, fmt.Errorf(`%.50q may begin with the day or the month; add timeFormat to the mapping, `+
 			`for example timeFormat: "%%d/%%m/%%Y %%H:%%M"`, text)
 	}
-	return "", fmt.Errorf("invalid time %.50q; write 2026-05-01T10:00:00Z, or add timeFormat to the mapping", text)
+	return t, fmt.Errorf("invalid time %.50q; write 2026-05-01T10:00:00Z, or add timeFormat to the mapping", text)
 }
 
-// formatTime returns a time in UTC.
-func formatTime(t time.Time) (rfc3339 string, err error) {
-	if t = t.UTC(); t.Year() < 1900 || t.Year() > 2199 {
-		return "", fmt.Errorf("invalid time: the year %d is not between 1900 and 2199", t.Year())
-	}
-	return t.Format(time.RFC3339Nano), nil
-}
-
-func (m *Mapping) parseNumericTime(text string) (rfc3339 string, err error) {
+func (r *TimeReader) parseNumericTime(text string) (t time.Time, err error) {
 	if layout := compactLayouts[len(text)]; layout != "" {
-		if t, err := time.ParseInLocation(layout, text, m.zone()); err == nil && t.Year() >= 1900 && t.Year() < 2200 {
-			return formatTime(t)
+		if t, err := time.ParseInLocation(layout, text, r.Zone()); err == nil && t.Year() >= 1900 && t.Year() < 2200 {
+			return t, nil
 		}
 	}
-	micros, ok := event.ParseUnixTime([]byte(text))
+	micros, ok := ParseUnixTime([]byte(text))
 	if t := time.UnixMicro(micros); ok && !t.Before(minUnixTime) {
-		return formatTime(t)
+		return t, nil
 	}
-	return "", fmt.Errorf("invalid time %.50q: as a Unix time it must be between 1973 and 2199", text)
-}
-
-// zone returns the zone of times without one.
-func (m *Mapping) zone() *time.Location {
-	if m.location == nil {
-		return time.UTC
-	}
-	return m.location
+	return t, fmt.Errorf("invalid time %.50q: as a Unix time it must be between 1973 and 2199", text)
 }
 
 // zoneOf returns the zone with an offset such as GMT+1, an abbreviation or an IANA name.
-func (m *Mapping) zoneOf(text string) (*time.Location, error) {
+func (r *TimeReader) zoneOf(text string) (*time.Location, error) {
 	if parts := zoneOffset.FindStringSubmatch(text); parts != nil {
 		offset, err := time.ParseDuration(parts[1] + parts[2] + "h" + parts[3] + strings.Repeat("m", min(len(parts[3]), 1)))
 		return time.FixedZone("", int(offset.Seconds())), err
 	}
-	if m.location != nil { // its abbreviations mean what they mean there
-		inZone, err := time.ParseInLocation("2006 MST", "2026 "+text, m.location)
-		if err == nil && inZone.Location() == m.location {
+	if r.Location != nil { // its abbreviations mean what they mean there
+		inZone, err := time.ParseInLocation("2006 MST", "2026 "+text, r.Location)
+		if err == nil && inZone.Location() == r.Location {
 			inUTC := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 			return time.FixedZone(text, int(inUTC.Sub(inZone).Seconds())), nil
 		}
@@ -135,7 +140,7 @@ func (m *Mapping) zoneOf(text string) (*time.Location, error) {
 	if hours, ok := zoneHours[text]; ok {
 		return time.FixedZone(text, hours*3600), nil
 	}
-	if zone, err := parser.LoadZone(text); err == nil && strings.Contains(text, "/") {
+	if zone, err := LoadZone(text); err == nil && strings.Contains(text, "/") {
 		return zone, nil
 	}
 	return nil, fmt.Errorf("the time zone %.20q is unknown, or several have this name; "+
