@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
@@ -59,10 +60,10 @@ type Touchpoint struct {
 type credit struct {
 	groups      *scan.Tuples
 	conversions int
-	value       sum
-	share       []sum
-	worth       []sum
-	none        [2]sum // conversions without a touch, and their value
+	value       kernel.Sum
+	share       []kernel.Sum
+	worth       []kernel.Sum
+	none        [2]kernel.Sum // conversions without a touch, and their value
 	visits      []kernel.Event
 	channels    []bool // by tag: it is a channel
 
@@ -169,7 +170,7 @@ func (x *exec) attribution() (Result, error) {
 // channel has the numbers of one channel.
 type channel struct {
 	key                []any
-	share, worth, cost sum
+	share, worth, cost kernel.Sum
 	persons            int // behind the share
 }
 
@@ -182,22 +183,23 @@ func (x *exec) channelCosts(c *parser.Cost) ([]channel, error) {
 	x.noteNumericMeasure(&c.Field, sel)
 	groups := scan.NewTuples(len(x.q.By))
 	costs, err := x.measure(measurement{
-		Measure: &parser.Measure{Agg: parser.AggSum, Field: c.Field}, events: sel, by: x.byFields(),
+		Measure: &parser.Measure{Agg: aggregate.Sum, Field: c.Field}, events: sel, by: x.byFields(),
 		times: scan.Times{From: x.from, To: x.to}, buckets: &timeBuckets{Starts: []int64{x.from, x.to}},
 	}, groups)
 	if err != nil {
 		return nil, err
 	}
 	var out []channel
+	sums := costs.State.(*aggregate.Sums)
 	for g := range costs.groups() {
-		if costs.count[g] == 0 {
+		if sums.Counts[g] == 0 {
 			continue
 		}
 		key := otherKey(len(x.q.By))
 		if groups.NonEmpty(uint32(g)) {
 			key = groups.Values(uint32(g))
 		}
-		out = append(out, channel{key: key, cost: costs.sum[g]})
+		out = append(out, channel{key: key, cost: sums.Totals[g]})
 	}
 	return out, nil
 }
@@ -243,11 +245,11 @@ func (x *exec) sweepTouches(w *scan.Worker, days []dayData, conversion, touch *s
 			hasValue := value == nil || v != 0
 			c.person = segment.KeyPerson(keys.K[i])
 			c.conversions++
-			c.value.add(v)
+			c.value.Add(v)
 			c.note(&c.converted, hasValue)
 			if age > lookback {
-				c.none[0].add(1)
-				c.none[1].add(v)
+				c.none[0].Add(1)
+				c.none[1].Add(v)
 				c.note(&c.untouched, hasValue)
 				return
 			}
@@ -386,13 +388,13 @@ func (c *credit) firstOfVisits(touches []kernel.Event) []kernel.Event {
 func (c *credit) add(touches []kernel.Event, value float64, at *parser.Attribution) {
 	hasValue := at.Value == nil || value != 0
 	c.conversions++
-	c.value.add(value)
+	c.value.Add(value)
 	c.note(&c.converted, hasValue)
 	touches = c.firstOfVisits(touches)
 	n := len(touches)
 	if n == 0 {
-		c.none[0].add(1)
-		c.none[1].add(value)
+		c.none[0].Add(1)
+		c.none[1].Add(value)
 		c.note(&c.untouched, hasValue)
 		return
 	}
@@ -442,13 +444,13 @@ func positionShares(weights [3]float64, n int) (first, middle, last float64) {
 
 func (c *credit) give(tag uint32, share, value float64, hasValue bool) {
 	for int(tag) >= len(c.share) {
-		c.share = append(c.share, sum{})
-		c.worth = append(c.worth, sum{})
+		c.share = append(c.share, kernel.Sum{})
+		c.worth = append(c.worth, kernel.Sum{})
 		c.touched = append(c.touched, kernel.OrdinalSet{})
 	}
 	c.note(&c.touched[tag], hasValue)
-	c.share[tag].add(share)
-	c.worth[tag].add(share * value)
+	c.share[tag].Add(share)
+	c.worth[tag].Add(share * value)
 }
 
 func decay(age, halfLife int64) float64 { return math.Exp2(-float64(age) / float64(halfLife)) }
@@ -459,8 +461,8 @@ func (x *exec) attributionResult(credits []*credit, costs []channel) *Attributio
 	withCost := x.q.Attribution.Cost != nil
 	index := map[string]int{}
 	var sums []channel
-	var total, totalCost sum
-	var none [2]sum
+	var total, totalCost kernel.Sum
+	var none [2]kernel.Sum
 	untouched := 0 // persons with a conversion without a touch
 	at := func(key []any) *channel {
 		text := keyText(key)
@@ -474,43 +476,43 @@ func (x *exec) attributionResult(credits []*credit, costs []channel) *Attributio
 	}
 	for _, c := range credits {
 		a.Conversions += c.conversions
-		total.merge(c.value)
-		none[0].merge(c.none[0])
-		none[1].merge(c.none[1])
+		total.Merge(c.value)
+		none[0].Merge(c.none[0])
+		none[1].Merge(c.none[1])
 		for g, s := range c.share {
-			if s.value() == 0 {
+			if s.Value() == 0 {
 				continue
 			}
 			to := at(c.groups.Values(uint32(g)))
-			to.share.merge(s)
-			to.worth.merge(c.worth[g])
+			to.share.Merge(s)
+			to.worth.Merge(c.worth[g])
 			to.persons += c.touched[g].Count()
 		}
 		a.persons += c.converted.Count()
 		untouched += c.untouched.Count()
 	}
-	if none[0].value() > 0 {
+	if none[0].Value() > 0 {
 		to := at(otherKey(len(x.q.By)))
 		to.share, to.worth, to.persons = none[0], none[1], untouched
 	}
 	for _, c := range costs {
-		at(c.key).cost.merge(c.cost)
-		totalCost.merge(c.cost)
+		at(c.key).cost.Merge(c.cost)
+		totalCost.Merge(c.cost)
 	}
 	slices.SortFunc(sums, func(p, q channel) int {
 		// Shares are sums of fractions; rounding must not decide the order.
-		return cmp.Or(cmp.Compare(math.Round(q.share.value()*1e6), math.Round(p.share.value()*1e6)),
-			cmp.Compare(math.Round(q.cost.value()*1e6), math.Round(p.cost.value()*1e6)),
+		return cmp.Or(cmp.Compare(math.Round(q.share.Value()*1e6), math.Round(p.share.Value()*1e6)),
+			cmp.Compare(math.Round(q.cost.Value()*1e6), math.Round(p.cost.Value()*1e6)),
 			value.CompareKeys(p.key, q.key))
 	})
 	point := func(key any, c *channel) Touchpoint {
-		t := Touchpoint{Key: key, Conversions: c.share.value()}
+		t := Touchpoint{Key: key, Conversions: c.share.Value()}
 		if withValue {
-			worth := c.worth.value()
+			worth := c.worth.Value()
 			t.Value = &worth
 		}
 		if withCost {
-			t.ChannelCosts = CostsOf(c.cost.value(), t.Conversions, t.Value)
+			t.ChannelCosts = CostsOf(c.cost.Value(), t.Conversions, t.Value)
 		}
 		return t
 	}
@@ -525,20 +527,20 @@ func (x *exec) attributionResult(credits []*credit, costs []channel) *Attributio
 	if len(others) > 0 {
 		rest := channel{}
 		for i := range others {
-			rest.share.merge(others[i].share)
-			rest.worth.merge(others[i].worth)
-			rest.cost.merge(others[i].cost)
+			rest.share.Merge(others[i].share)
+			rest.worth.Merge(others[i].worth)
+			rest.cost.Merge(others[i].cost)
 		}
 		t := point(nil, &rest)
 		t.Other = true
 		a.Touchpoints = append(a.Touchpoints, t)
 	}
 	if withValue {
-		value := total.value()
+		value := total.Value()
 		a.Value = &value
 	}
 	if withCost {
-		a.ChannelCosts = CostsOf(totalCost.value(), float64(a.Conversions), a.Value)
+		a.ChannelCosts = CostsOf(totalCost.Value(), float64(a.Conversions), a.Value)
 	}
 	return a
 }

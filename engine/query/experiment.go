@@ -320,7 +320,7 @@ func (x *exec) exposure(events []kernel.Event, groups *scan.Tuples) (tag uint32,
 func (x *exec) responseOf(events []kernel.Event, exposed int, hasValue bool) (r response) {
 	ex := x.q.Experiment
 	start := events[exposed].Time
-	var value, before sum
+	var value, before kernel.Sum
 	for i := range events {
 		e := &events[i]
 		if i == exposed || e.Steps&goalBit == 0 {
@@ -333,18 +333,18 @@ func (x *exec) responseOf(events []kernel.Event, exposed int, hasValue bool) (r 
 		switch {
 		case e.Time < start-ex.Cuped:
 		case e.Time < start:
-			before.add(number)
+			before.Add(number)
 			if !hasValue {
 				r.before = 1
 			}
 		case ex.Within == 0 || e.Time-start <= ex.Within:
-			value.add(number)
+			value.Add(number)
 			r.converted = true
 		}
 	}
 	switch {
 	case hasValue:
-		r.value, r.before = value.value(), before.value()
+		r.value, r.before = value.Value(), before.Value()
 	case r.converted:
 		r.value = 1
 	}
@@ -405,18 +405,18 @@ func (x *exec) compareVariants(result *GoalResult, goal *parser.Goal, control in
 
 // capResponses limits values to a percentile of those of the people who reached the goal, whatever their variant.
 func capResponses(variants []Variant, percentile float64) *float64 {
-	var values orderedFloats
+	var values kernel.Floats
 	for i := range variants {
 		for _, r := range variants[i].responses {
 			if r.converted {
-				values.add(r.value)
+				values.Add(r.value)
 			}
 		}
 	}
-	if values.count == 0 {
+	if values.Count == 0 {
 		return nil
 	}
-	limit := max(0, values.percentile(percentile)) // people without a value have 0
+	limit := max(0, values.Percentile(percentile)) // people without a value have 0
 	for i := range variants {
 		for k := range variants[i].responses {
 			r := &variants[i].responses[k]

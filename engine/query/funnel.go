@@ -491,7 +491,7 @@ func (x *exec) funnelSteps(users []int, lags [][]int64) []FunnelStep {
 				before = s
 			}
 			if lags != nil && len(lags[s]) > 0 {
-				m := quantiles(lags[s], 0.5)[0] / 1e6
+				m := kernel.Quantiles(lags[s], 0.5)[0] / 1e6
 				out[s].MedianSeconds = &m
 			}
 		}

@@ -1,10 +1,10 @@
 package query
 
 import (
-	"iter"
 	"math"
-	"slices"
 
+	"spoor/engine/query/aggregate"
+	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 )
@@ -41,7 +41,7 @@ func (x *exec) histogram() (Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &parser.Measure{Agg: parser.AggMedian, PerUser: h.PerUser}
+	m := &parser.Measure{Agg: aggregate.Median, PerUser: h.PerUser}
 	if h.Field != nil {
 		m.Field = *h.Field
 	}
@@ -54,29 +54,23 @@ func (x *exec) histogram() (Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	values.grow(1)
-	var all iter.Seq[float64]
-	if h.PerUser != nil {
-		all = slices.Values(values.people[0].numbers(h.PerUser.Agg))
-	} else {
-		all = values.values[0].all()
-	}
-	var numbers orderedFloats
-	for v := range all {
+	values.Grow(1)
+	var numbers kernel.Floats
+	for v := range values.State.(aggregate.Lister).List(0).All() {
 		if math.Abs(v) <= largestInHistogram {
-			numbers.add(v)
+			numbers.Add(v)
 		}
 	}
-	a := &HistogramResult{Value: h.Value(), Count: numbers.count, Buckets: []HistogramBucket{}}
-	if numbers.count == 0 {
+	a := &HistogramResult{Value: h.Value(), Count: numbers.Count, Buckets: []HistogramBucket{}}
+	if numbers.Count == 0 {
 		return a, nil
 	}
-	total := sum{}
-	for v := range numbers.all() {
-		total.add(v)
+	total := kernel.Sum{}
+	for v := range numbers.All() {
+		total.Add(v)
 	}
-	mean := total.value() / float64(numbers.count)
-	quantile := numbers.quantiles()
+	mean := total.Value() / float64(numbers.Count)
+	quantile := numbers.Quantiles()
 	at := func(share float64) *float64 {
 		v := quantile(share)
 		return &v
@@ -91,7 +85,7 @@ const histogramWidths = 20
 
 // histogramBuckets divides numbers into buckets of equal width: 1, 2 or 5 times a power of 10. What is below
 // the 1st percentile or above the 99th is in the outer ones, so that a few extreme values do not squeeze the rest.
-func histogramBuckets(numbers *orderedFloats, quantile func(share float64) float64) []HistogramBucket {
+func histogramBuckets(numbers *kernel.Floats, quantile func(share float64) float64) []HistogramBucket {
 	low := quantile(0.01)
 	high := quantile(0.99)
 	width := niceWidth(high-low, numbers)
@@ -104,7 +98,7 @@ func histogramBuckets(numbers *orderedFloats, quantile func(share float64) float
 		from, to := width.begin(first+float64(i)), width.begin(first+float64(i)+1)
 		buckets[i].From, buckets[i].To = &from, &to
 	}
-	for v := range numbers.all() {
+	for v := range numbers.All() {
 		buckets[int(min(max(width.bucket(v), first), last)-first)].Count++
 	}
 	if width.bucket(quantile(0)) < first {
@@ -114,7 +108,7 @@ func histogramBuckets(numbers *orderedFloats, quantile func(share float64) float
 		buckets[len(buckets)-1].To = nil
 	}
 	for i := range buckets {
-		buckets[i].Share = share(buckets[i].Count, numbers.count)
+		buckets[i].Share = share(buckets[i].Count, numbers.Count)
 	}
 	return buckets
 }
@@ -138,10 +132,10 @@ func (w bucketWidth) bucket(v float64) float64 {
 }
 
 // niceWidth returns the width of buckets for a range of values. Whole numbers have buckets of at least 1.
-func niceWidth(length float64, values *orderedFloats) bucketWidth {
+func niceWidth(length float64, values *kernel.Floats) bucketWidth {
 	width := bucketWidth{1, 1, 1}
 	isWhole := true
-	for v := range values.all() {
+	for v := range values.All() {
 		if v != math.Trunc(v) {
 			isWhole = false
 			break

@@ -7,6 +7,8 @@ import (
 
 	"gonum.org/v1/gonum/mathext"
 	"gonum.org/v1/gonum/stat/distuv"
+
+	"spoor/engine/query/kernel"
 )
 
 // sample is what a test of means needs to know about the people of a variant.
@@ -29,28 +31,28 @@ func newSample(responses []response, users int) sample {
 		return cmp.Or(cmp.Compare(a.value, b.value), cmp.Compare(a.before, b.before))
 	})
 	n := float64(users)
-	var total, before sum
+	var total, before kernel.Sum
 	for _, r := range responses {
-		total.add(r.value)
-		before.add(r.before)
+		total.Add(r.value)
+		before.Add(r.before)
 	}
-	s := sample{users: n, total: total.value(), before: before.value() / n, responses: responses}
+	s := sample{users: n, total: total.Value(), before: before.Value() / n, responses: responses}
 	s.mean = s.total / n
 	s.unadjusted = s.mean
-	var variance, squares, products sum
+	var variance, squares, products kernel.Sum
 	add := func(r response, times float64) {
 		value, before := r.value-s.mean, r.before-s.before
-		variance.add(value * value * times)
-		squares.add(before * before * times)
-		products.add(value * before * times)
+		variance.Add(value * value * times)
+		squares.Add(before * before * times)
+		products.Add(value * before * times)
 	}
 	for _, r := range responses {
 		add(r, 1)
 	}
 	add(response{}, n-float64(len(responses)))
-	s.variance = withoutRounding(variance.value()/(n-1), s.mean*s.mean, constant)
-	s.squares = squares.value()
-	s.products = products.value()
+	s.variance = withoutRounding(variance.Value()/(n-1), s.mean*s.mean, constant)
+	s.squares = squares.Value()
+	s.products = products.Value()
 	return s
 }
 
@@ -94,16 +96,16 @@ func newDifference(a, control sample) difference {
 func (s sample) adjusted(slope float64) sample {
 	s.mean -= slope * s.before
 	// The moments would give the variance, too, but a small one would be lost to rounding.
-	var squares sum
+	var squares kernel.Sum
 	add := func(r response, times float64) {
 		distance := r.value - slope*r.before - s.mean
-		squares.add(distance * distance * times)
+		squares.Add(distance * distance * times)
 	}
 	for _, r := range s.responses {
 		add(r, 1)
 	}
 	add(response{}, s.users-float64(len(s.responses)))
-	s.variance = withoutRounding(squares.value()/(s.users-1), s.variance, explained)
+	s.variance = withoutRounding(squares.Value()/(s.users-1), s.variance, explained)
 	return s
 }
 

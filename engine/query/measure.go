@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"spoor/engine"
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
@@ -23,7 +23,11 @@ type measureReader struct {
 	members *memberReader
 	*cells
 
-	rows   blockRows
+	rows aggregate.Rows
+	// What the aggregate needs.
+	input                    aggregate.Input
+	needsPersons, needsOrder bool
+
 	all    bool     // whether all rows of the block are selected
 	picked []uint32 // otherwise, their offsets in the block
 	listed []bool   // by group, with only
@@ -31,19 +35,6 @@ type measureReader struct {
 	// pickedKeys are the keys of the selected rows.
 	pickedKeys []uint64
 	at         []uint32 // the cell of each selected row
-}
-
-// blockRows is what a measure needs of the selected rows of a block.
-type blockRows struct {
-	persons []uint32
-	numbers []float64 // NaN for none
-	groups  []uint32  // of the value, 0 for none
-	// events are the cells that events are counted in, if an event has several values.
-	events []uint32
-	// keys, rows and from tell which event is the first; only set for `first` and `last`.
-	keys []uint64
-	rows []uint32 // of the section
-	from *rowRange
 }
 
 // rowRange is some rows of a section, the unit of work.
@@ -56,7 +47,6 @@ type rowRange struct {
 	period int
 	// arrival numbers the ranges with events of one name and day in the order in which they were stored.
 	arrival int
-	persons *engine.Identity
 }
 
 // maxRange is the largest number of rows of a rowRange.
@@ -75,17 +65,17 @@ type measurement struct {
 
 // measure computes a measurement. groups numbers the groups; several measurements can share it.
 func (x *exec) measure(m measurement, groups *scan.Tuples) (*cells, error) {
-	out := newCells(m.Measure, m.buckets.Len(), x.units.Persons())
-	if m.Agg == parser.AggUsers && len(m.by) == 0 && m.events.plain() {
+	out := x.newCells(m.Measure, m.buckets.Len())
+	if m.Agg == aggregate.Users && len(m.by) == 0 && m.events.plain() {
 		sets, err := x.personSets(m.events, m.times, m.buckets)
 		if err != nil {
 			return nil, err
 		}
 		groups.Empty()
-		out.grow(1)
+		out.growGroups(1)
 		for i, set := range sets {
-			out.users[i] = kernel.OrdinalSetOf(set)
-			out.events[i] = int64(set.Count())
+			out.State.(*aggregate.PersonSets).Sets[i] = kernel.OrdinalSetOf(set)
+			out.Events[i] = int64(set.Count())
 		}
 		return out, nil
 	}
@@ -114,11 +104,7 @@ func (x *exec) measure(m measurement, groups *scan.Tuples) (*cells, error) {
 		return nil, err
 	}
 	for _, r := range readers {
-		for g := range r.cells.groups() {
-			if r.size(g) > 0 {
-				out.merge(int(groups.Import(r.groups, uint32(g))), r.cells, g)
-			}
-		}
+		out.mergeGroups(groups, 0, r.cells, r.groups)
 	}
 	return out, nil
 }
@@ -153,8 +139,11 @@ func (x *exec) eachRange(ranges []rowRange, f func(worker int, w *scan.Worker, s
 func (x *exec) newMeasureReader(m measurement) *measureReader {
 	r := &measureReader{
 		measurement: m, x: x, groups: scan.NewTuples(len(m.by)),
-		cells: newCells(m.Measure, m.buckets.Len(), x.units.Persons()),
+		cells: x.newCells(m.Measure, m.buckets.Len()),
 	}
+	r.input = m.Agg.Input()
+	r.needsPersons = r.input == aggregate.Persons || m.PerUser != nil
+	r.needsOrder = m.TakesOneEvent()
 	if input := m.Input(); input != nil {
 		field := x.field(input)
 		r.value = &field
@@ -177,7 +166,7 @@ func (r *measureReader) fromDirectories(days []dayData) ([]rowRange, error) {
 			return nil, err
 		}
 		for _, p := range parts {
-			s := rowRange{Part: p, from: 0, to: p.S.Rows(), period: -1, persons: r.x.view.Identity}
+			s := rowRange{Part: p, from: 0, to: p.S.Rows(), period: -1}
 			s.clipped = p.S.MinTime() < times.From || p.S.MaxTime() >= times.To
 			if first := r.buckets.Of(max(p.S.MinTime(), times.From)); first == r.buckets.Of(min(p.S.MaxTime(), times.To-1)) {
 				s.period = first
@@ -202,7 +191,7 @@ func (r *measureReader) fromDirectory(s *rowRange) (ok bool, err error) {
 	if s.clipped || s.period < 0 {
 		return false, nil
 	}
-	if r.Agg != parser.AggCount {
+	if r.input != aggregate.Events {
 		if r.value == nil || r.value.Kind != scan.FieldColumn {
 			return false, nil
 		}
@@ -212,8 +201,8 @@ func (r *measureReader) fromDirectory(s *rowRange) (ok bool, err error) {
 		}
 	}
 	return r.groups.CountDirectory(s.S, s.Where, r.by, func(group uint32, rows int) {
-		r.grow(int(group) + 1)
-		r.cells.events[int(group)*r.periods+s.period] += int64(rows)
+		r.growGroups(int(group) + 1)
+		r.Events[int(group)*r.Periods+s.period] += int64(rows)
 	})
 }
 
@@ -259,20 +248,19 @@ func (r *measureReader) read(s *rowRange) error {
 
 // countSelected counts events with a condition by the values of a column, if that needs no value of single rows.
 func (r *measureReader) countSelected(s *rowRange, selected scan.Bits) (ok bool, err error) {
-	if r.Agg != parser.AggCount || r.PerUser != nil || r.members != nil || r.only != nil || s.clipped || s.period < 0 {
+	if r.input != aggregate.Events || r.PerUser != nil || r.members != nil || r.only != nil || s.clipped || s.period < 0 {
 		return false, nil
 	}
 	return r.groups.CountSelected(r.w, s.S, selected, s.from, s.to, r.by, func(group uint32, rows int) {
-		r.grow(int(group) + 1)
-		r.cells.events[int(group)*r.periods+s.period] += int64(rows)
+		r.growGroups(int(group) + 1)
+		r.Events[int(group)*r.Periods+s.period] += int64(rows)
 	})
 }
 
 // block adds the selected rows of a block, [from, to).
 func (r *measureReader) block(s *rowRange, from, to int) error {
-	people := r.countsPeople()
-	needsTimes := s.clipped || s.period < 0 || r.TakesOneEvent()
-	if needsTimes || people && r.members != nil {
+	needsTimes := s.clipped || s.period < 0 || r.needsOrder
+	if needsTimes || r.needsPersons && r.members != nil {
 		r.keys = resize(r.keys, to-from)
 		if err := r.w.ReadKeys(s.S, r.keys, from, to); err != nil {
 			return err
@@ -290,13 +278,14 @@ func (r *measureReader) block(s *rowRange, from, to int) error {
 	if r.members != nil {
 		return r.addMembers(s, from, to)
 	}
-	isOneCell := len(r.by) == 0 && s.period >= 0 && r.addsWholeBlocks()
+	adder, isOneCell := r.State.(aggregate.BlockAdder)
+	isOneCell = isOneCell && len(r.by) == 0 && s.period >= 0
 	if !isOneCell {
 		if err := r.findCells(s, from, to); err != nil || len(r.at) == 0 {
 			return err
 		}
 	}
-	if people {
+	if r.needsPersons {
 		if err := r.findPersons(s, from, to); err != nil {
 			return err
 		}
@@ -306,22 +295,18 @@ func (r *measureReader) block(s *rowRange, from, to int) error {
 			return err
 		}
 	}
-	if r.TakesOneEvent() {
+	if r.needsOrder {
 		r.findOrder(s, from, r.picked)
 	}
 	if isOneCell {
 		r.groups.Empty()
-		r.grow(1)
-		r.addBlock(s.period, &r.rows)
+		r.growGroups(1)
+		r.Events[s.period] += int64(max(len(r.rows.Numbers), len(r.rows.Values)))
+		adder.AddBlock(s.period, &r.rows)
 		return nil
 	}
-	r.add(r.at, &r.rows)
+	r.Add(r.at, &r.rows)
 	return nil
-}
-
-// countsPeople reports whether the measure needs the person of each event.
-func (r *measureReader) countsPeople() bool {
-	return r.Agg == parser.AggUsers || r.Agg == parser.AggPerUser || r.PerUser != nil
 }
 
 // keep leaves out selected rows of a block of n rows.
@@ -384,8 +369,8 @@ func (r *measureReader) findCells(s *rowRange, from, to int) (err error) {
 	if r.only != nil {
 		r.keepListed()
 	}
-	r.grow(r.groups.Len())
-	switch at, periods := r.at, uint32(r.periods); {
+	r.growGroups(r.groups.Len())
+	switch at, periods := r.at, uint32(r.Periods); {
 	case s.period < 0 && r.all:
 		r.buckets.add(at, r.keys, s.S.Day())
 	case s.period < 0:
@@ -401,30 +386,30 @@ func (r *measureReader) findCells(s *rowRange, from, to int) (err error) {
 }
 
 func (r *measureReader) findPersons(s *rowRange, from, to int) error {
-	persons := resize(r.rows.persons, to-from)
+	persons := resize(r.rows.Persons, to-from)
 	if err := r.w.ReadPersons(s.S, persons, from, to); err != nil {
 		return err
 	}
-	r.rows.persons = scan.Keep(persons, r.selected())
+	r.rows.Persons = scan.Keep(persons, r.selected())
 	if s.Merged != nil {
-		s.Merged.Replace(r.rows.persons)
+		s.Merged.Replace(r.rows.Persons)
 	}
 	if s.Remap {
-		for i, person := range r.rows.persons {
-			r.rows.persons[i] = r.w.Person(person)
+		for i, person := range r.rows.Persons {
+			r.rows.Persons[i] = r.w.Person(person)
 		}
 	}
 	return nil
 }
 
 func (r *measureReader) readValues(s *rowRange, from, to int) (err error) {
-	if r.Agg == parser.AggDistinct {
-		r.rows.groups, err = r.valueGroups.Selected(r.w, s.S, *r.value, r.rows.groups, r.selected(), from, to)
+	if r.input == aggregate.Values {
+		r.rows.Values, err = r.dictionary().Selected(r.w, s.S, *r.value, r.rows.Values, r.selected(), from, to)
 		return err
 	}
-	numbers := resize(r.rows.numbers, to-from)
+	numbers := resize(r.rows.Numbers, to-from)
 	err = r.w.ReadNumbers(s.S, *r.value, numbers, from, to)
-	r.rows.numbers = scan.Keep(numbers, r.selected())
+	r.rows.Numbers = scan.Keep(numbers, r.selected())
 	return err
 }
 
@@ -448,4 +433,24 @@ func resize[T any](s []T, n int) []T {
 // plain reports whether the selection consists of whole sections.
 func (s *selection) plain() bool {
 	return !slices.ContainsFunc(s.alts, func(a alternative) bool { return a.where != nil })
+}
+
+// findOrder finds the place in time of some rows of a block that begins at row from, or of all of them.
+func (r *measureReader) findOrder(s *rowRange, from int, picked []uint32) {
+	order := &r.rows.Order
+	order.Day, order.Event, order.Arrival = s.S.Day(), s.S.Event(), s.arrival
+	if r.all {
+		order.Keys = r.keys
+		order.Rows = resize(order.Rows, len(r.keys))
+		for i := range order.Rows {
+			order.Rows[i] = uint32(from + i)
+		}
+		return
+	}
+	r.pickedKeys = pick(r.pickedKeys, r.keys, picked)
+	order.Rows = resize(order.Rows, len(picked))
+	for i, row := range picked {
+		order.Rows[i] = uint32(from) + row
+	}
+	order.Keys = r.pickedKeys
 }

@@ -3,7 +3,8 @@ package query
 import (
 	"slices"
 
-	"spoor/engine/query/parser"
+	"spoor/engine/query/aggregate"
+	"spoor/engine/query/kernel"
 	"spoor/engine/query/scan"
 	"spoor/segment"
 )
@@ -63,23 +64,23 @@ func (r *measureReader) addMembers(s *rowRange, from, to int) error {
 		return r.addCounted(s, from, to)
 	}
 	r.findMemberPersons(s, m.Row)
-	r.rows.events = m.counted
-	if r.Agg == parser.AggDistinct {
-		r.rows.groups = resize(r.rows.groups, len(m.Row))
-		if err := m.Groups(r.w, s.S, r.valueGroups, *r.value, r.rows.groups, from, to); err != nil {
+	r.rows.Counted = m.counted
+	if r.input == aggregate.Values {
+		r.rows.Values = resize(r.rows.Values, len(m.Row))
+		if err := m.Groups(r.w, s.S, r.dictionary(), *r.value, r.rows.Values, from, to); err != nil {
 			return err
 		}
 	} else {
-		r.rows.numbers = resize(r.rows.numbers, len(m.Row))
-		if err := m.Numbers(r.w, s.S, *r.value, r.rows.numbers, from, to); err != nil {
+		r.rows.Numbers = resize(r.rows.Numbers, len(m.Row))
+		if err := m.Numbers(r.w, s.S, *r.value, r.rows.Numbers, from, to); err != nil {
 			return err
 		}
 	}
-	if r.TakesOneEvent() {
+	if r.needsOrder {
 		r.all = false
 		r.findOrder(s, from, m.Row)
 	}
-	r.add(m.at, &r.rows)
+	r.Add(m.at, &r.rows)
 	return nil
 }
 
@@ -93,7 +94,7 @@ func (r *measureReader) findMemberCells(s *rowRange, from, to int) error {
 	} else if err := r.groups.Members(r.w, s.S, r.by, m.Members, m.at, from, to); err != nil {
 		return err
 	}
-	r.grow(r.groups.Len())
+	r.growGroups(r.groups.Len())
 	if r.only != nil {
 		r.keepListedMembers()
 	}
@@ -103,7 +104,7 @@ func (r *measureReader) findMemberCells(s *rowRange, from, to int) error {
 		return nil
 	}
 	for i := range m.at {
-		m.at[i] = m.at[i]*uint32(r.periods) + uint32(s.period)
+		m.at[i] = m.at[i]*uint32(r.Periods) + uint32(s.period)
 	}
 	return nil
 }
@@ -132,7 +133,7 @@ func (m *memberReader) countEvents(n int) {
 	m.rows = m.rows[:0]
 	for i, cell := range m.at {
 		if int(cell) >= len(m.lastRow) {
-			m.lastRow = lengthen(m.lastRow, int(cell)+1)
+			m.lastRow = kernel.Lengthen(m.lastRow, int(cell)+1)
 		}
 		row := m.before + uint64(m.Row[i]) + 1
 		if m.lastRow[cell] != row {
@@ -153,30 +154,30 @@ func (r *measureReader) addCounted(s *rowRange, from, to int) error {
 			return err
 		}
 		r.all = false
-		if r.Agg == parser.AggDistinct {
-			r.rows.groups, m.groups = pick(m.groups, r.rows.groups, m.rows), r.rows.groups
+		if r.input == aggregate.Values {
+			r.rows.Values, m.groups = pick(m.groups, r.rows.Values, m.rows), r.rows.Values
 		} else {
-			r.rows.numbers, m.numbers = pick(m.numbers, r.rows.numbers, m.rows), r.rows.numbers
+			r.rows.Numbers, m.numbers = pick(m.numbers, r.rows.Numbers, m.rows), r.rows.Numbers
 		}
-		if r.TakesOneEvent() {
+		if r.needsOrder {
 			r.findOrder(s, from, m.rows)
 		}
 	}
-	r.add(m.counted, &r.rows)
+	r.Add(m.counted, &r.rows)
 	return nil
 }
 
 // findMemberPersons finds the person of each of some rows, if the measure needs them.
 func (r *measureReader) findMemberPersons(s *rowRange, rows []uint32) {
-	if !r.countsPeople() {
+	if !r.needsPersons {
 		return
 	}
-	r.rows.persons = resize(r.rows.persons, len(rows))
+	r.rows.Persons = resize(r.rows.Persons, len(rows))
 	for i, row := range rows {
 		person := segment.KeyPerson(r.keys[row])
 		if s.Remap || s.Merged != nil {
 			person = r.w.Person(person)
 		}
-		r.rows.persons[i] = person
+		r.rows.Persons[i] = person
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"weak"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/segment"
@@ -57,7 +58,7 @@ func (x *exec) divideRanges(ranges []rowRange) (kept, others []rowRange) {
 
 // canKeepPartials reports whether the values of a range of rows depend on these rows only.
 func (r *measureReader) canKeepPartials() bool {
-	return r.x.partial != "" && r.x.measureNumber(r.Measure) > 0 && !r.countsPeople() && !r.TakesOneEvent() && r.only == nil
+	return r.x.partial != "" && r.x.measureNumber(r.Measure) > 0 && !r.needsPersons && !r.needsOrder && r.only == nil
 }
 
 // measureNumber returns the position of a measure in a trend, from 1; 0 if it is not in it.
@@ -145,8 +146,8 @@ func (x *exec) addPartials(out *cells, groups *scan.Tuples, m measurement, range
 			return err
 		}
 		texts := r.groups.Freeze()
-		if r.valueGroups != nil {
-			texts += r.valueGroups.Freeze()
+		if r.dictionary() != nil {
+			texts += r.dictionary().Freeze()
 		}
 		p.found = &partialCells{r.groups, r.cells}
 		if bytes := texts + p.found.bytes(); bytes <= maxPartialBytes {
@@ -159,23 +160,16 @@ func (x *exec) addPartials(out *cells, groups *scan.Tuples, m measurement, range
 	}
 	for i := range parts {
 		found := parts[i].found
-		for g := range found.cells.groups() {
-			if found.cells.size(g) > 0 {
-				out.mergeAt(int(groups.Import(found.groups, uint32(g))), parts[i].first, found.cells, g)
-			}
-		}
+		out.mergeGroups(groups, parts[i].first, found.cells, found.groups)
 	}
 	return x.checkGroups(groups)
 }
 
 // bytes estimates the memory of the values.
 func (p *partialCells) bytes() int64 {
-	n := int64(2048 + 128*p.groups.Len() + 64*len(p.cells.events))
-	switch p.cells.measure.Agg {
-	case parser.AggMedian, parser.AggPercentile, parser.AggStddev, parser.AggMode, parser.AggDistinct:
-		for _, count := range p.cells.count {
-			n += 16 * count
-		}
+	n := int64(2048 + 128*p.groups.Len() + 64*len(p.cells.Events))
+	if state, ok := p.cells.State.(aggregate.Growing); ok {
+		n += state.Bytes()
 	}
 	return n
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"spoor/engine/query/aggregate"
+	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/index"
@@ -70,7 +72,7 @@ type cohorts struct {
 	// returned are the persons with enough second events, by period of columns. With `relative`, it is by period since
 	// their own first event.
 	returned []index.Bits
-	values   []userValues // of the field to add up, by period of columns; nil without one
+	values   *aggregate.PerPerson // of the field to add up, by period of columns; nil without one
 }
 
 // after returns who came back k periods after the start of a cohort.
@@ -126,13 +128,13 @@ func (x *exec) findCohorts() (*cohorts, error) {
 		return c, err
 	}
 	x.noteNumericMeasure(r.Value, back)
-	sums := &parser.Measure{Agg: parser.AggSum, PerUser: &parser.UserValue{Agg: parser.AggSum, Field: *r.Value}}
+	sums := &parser.Measure{Agg: aggregate.Sum, PerUser: &parser.UserValue{Agg: aggregate.Sum, Field: *r.Value}}
 	values, err := x.measure(measurement{Measure: sums, events: back, times: returns, buckets: c.columns}, scan.NewTuples(0))
 	if err != nil {
 		return nil, err
 	}
-	values.grow(1)
-	c.values = values.people
+	values.growGroups(1)
+	c.values = values.State.(*aggregate.PerPerson)
 	return c, nil
 }
 
@@ -357,12 +359,11 @@ func (x *exec) addValues(sets *cohorts, cohort int, values []float64) {
 		return
 	}
 	columns := x.q.Retention.Columns()
-	periods := make([]sum, x.q.Retention.Periods)
+	periods := make([]kernel.Sum, x.q.Retention.Periods)
 	for k := range periods {
-		of := &sets.values[cohort+k]
-		for _, person := range slices.Sorted(slices.Values(of.who)) {
+		for _, person := range slices.Sorted(slices.Values(sets.values.Persons(cohort + k))) {
 			if sets.started[cohort].Has(person) {
-				periods[k].merge(of.of[of.person(person)].sum)
+				periods[k].Add(sets.values.ValueOf(cohort+k, person))
 			}
 		}
 	}
@@ -370,17 +371,17 @@ func (x *exec) addValues(sets *cohorts, cohort int, values []float64) {
 }
 
 // columnValues adds up the periods of each column, or all up to its end.
-func (x *exec) columnValues(columns []parser.Bracket, periods []sum, values []float64) {
+func (x *exec) columnValues(columns []parser.Bracket, periods []kernel.Sum, values []float64) {
 	for i := range values {
 		from := columns[i].From
 		if x.q.Retention.Cumulative {
 			from = 0
 		}
-		total := sum{}
+		total := kernel.Sum{}
 		for _, s := range periods[from : columns[i].To+1] {
-			total.merge(s)
+			total.Merge(s)
 		}
-		values[i] = total.value()
+		values[i] = total.Value()
 	}
 }
 
@@ -438,7 +439,7 @@ func (x *exec) retentionGroups(a *RetentionResult, sets *cohorts) error {
 		a.Groups = append(a.Groups, g)
 	}
 	columns := x.q.Retention.Columns()
-	sums := make([][][]sum, len(a.Groups)) // by group, cohort and period
+	sums := make([][][]kernel.Sum, len(a.Groups)) // by group, cohort and period
 	for cohort, s := range starts.each() {
 		group := place[s.group]
 		c := &a.Groups[group].Cohorts[cohort]
@@ -448,15 +449,13 @@ func (x *exec) retentionGroups(a *RetentionResult, sets *cohorts) error {
 			continue
 		}
 		if sums[group] == nil {
-			sums[group] = make([][]sum, b.Len())
+			sums[group] = make([][]kernel.Sum, b.Len())
 		}
 		if sums[group][cohort] == nil {
-			sums[group][cohort] = make([]sum, x.q.Retention.Periods)
+			sums[group][cohort] = make([]kernel.Sum, x.q.Retention.Periods)
 		}
 		for k := range sums[group][cohort] {
-			if v, ok := sets.values[cohort+k].find(s.person); ok {
-				sums[group][cohort][k].merge(sets.values[cohort+k].of[v].sum)
-			}
+			sums[group][cohort][k].Add(sets.values.ValueOf(cohort+k, s.person))
 		}
 	}
 	for group := range sums {

@@ -80,7 +80,7 @@ type sessionCell struct {
 	kernel.SessionTotals
 	others      int // sessions that `with` or `without` leaves out
 	conversions int
-	value       sum
+	value       kernel.Sum
 	// Persons with a conversion, and a value if the query adds them up; and those of others.
 	buyers, strangers kernel.OrdinalSet
 }
@@ -89,7 +89,7 @@ func (c *sessionCell) merge(o *sessionCell) {
 	c.SessionTotals.Merge(&o.SessionTotals)
 	c.others += o.others
 	c.conversions += o.conversions
-	c.value.merge(o.value)
+	c.value.Merge(o.value)
 	c.buyers.Merge(&o.buyers)
 	c.strangers.Merge(&o.strangers)
 }
@@ -294,9 +294,9 @@ func (x *exec) sessionsByPerson(b *timeBuckets, days []dayData, sel *selection, 
 			}
 			cell.Add(s.Person, s.End-s.Start, s.Events)
 			if s.Met&conditions.goal != 0 {
-				value := sum{total: s.Value, lost: s.Lost}
-				cell.value.merge(value)
-				if least := x.q.Sessions.AtLeast; least == 0 || value.value() >= float64(least) {
+				value := kernel.Sum{Total: s.Value, Lost: s.Lost}
+				cell.value.Merge(value)
+				if least := x.q.Sessions.AtLeast; least == 0 || value.Value() >= float64(least) {
 					cell.conversions++
 					if x.least > 0 && (conditions.value == nil || s.Value != 0) {
 						cell.buyers.Add(s.Person)
@@ -702,7 +702,7 @@ func (x *exec) totals(cells []sessionCell) SessionsTotals {
 		out.ConversionRate = &rate
 	}
 	if q.Value != nil {
-		value := t.value.value()
+		value := t.value.Value()
 		out.Value = &value
 	}
 	if t.Sessions == 0 {
@@ -712,7 +712,7 @@ func (x *exec) totals(cells []sessionCell) SessionsTotals {
 	mean := float64(t.Duration) / n / 1e6
 	events := float64(t.Events) / n
 	bounce := float64(t.Bounces) / n
-	median := quantilesOf(t.Durations, 0.5)[0] / 1e6
+	median := kernel.QuantilesOf(t.Durations, 0.5)[0] / 1e6
 	out.MeanDuration = &mean
 	out.MedianDuration = &median
 	out.MeanEvents = &events

@@ -3,6 +3,7 @@ package query
 import (
 	"slices"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/parser"
 	"spoor/engine/value"
 )
@@ -57,8 +58,7 @@ func (x *exec) canHideSmall() error {
 				if m.Window.Cumulative {
 					return refuse("the difference between two totals", "leave out `cumulative`")
 				}
-				switch m.Agg {
-				case parser.AggMin, parser.AggMax, parser.AggPercentile, parser.AggFirst, parser.AggLast, parser.AggMode:
+				if !m.Agg.Definition().ShowsNoEvent {
 					return refuse("the value of one event", "use avg, median or sum")
 				}
 			}
@@ -472,12 +472,12 @@ func (x *exec) hideTrend(a *TrendResult) (isVisible bool) {
 // personsOf returns a measure over the same events that knows how many persons have a value in them.
 func personsOf(m *parser.Measure) *parser.Measure {
 	of := *m
-	of.Agg = parser.AggAvg
-	of.PerUser = &parser.UserValue{Agg: parser.AggCount}
+	of.Agg = aggregate.Avg
+	of.PerUser = &parser.UserValue{Agg: aggregate.Count}
 	input := m.Input()
 	switch {
 	case input == nil:
-	case m.Agg == parser.AggDistinct:
+	case m.Agg.Input() == aggregate.Values:
 		exists := &parser.Exists{Field: *input}
 		if of.Of.First {
 			of.Of.FirstWhere = parser.Conjoin(of.Of.FirstWhere, exists)
@@ -485,7 +485,7 @@ func personsOf(m *parser.Measure) *parser.Measure {
 			of.Of.Where = parser.Conjoin(of.Of.Where, exists)
 		}
 	default:
-		of.PerUser = &parser.UserValue{Agg: parser.AggSum, Field: *input}
+		of.PerUser = &parser.UserValue{Agg: aggregate.Sum, Field: *input}
 	}
 	return &of
 }

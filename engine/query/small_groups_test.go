@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/engine/query"
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/oracle"
 	"spoor/engine/query/parser"
 )
@@ -202,7 +203,7 @@ func TestNoResultHasSmallGroups(t *testing.T) {
 			q, err := parser.Parse(text)
 			require.NoError(t, err, text)
 			if q.Kind == parser.KindTrend { // other numbers than persons are in TestSmallGroupsAreHidden
-				q.Trend.Series = []parser.Series{{Measures: []parser.Measure{{Agg: parser.AggUsers, Of: q.Trend.Series[0].Measures[0].Of}}}}
+				q.Trend.Series = []parser.Series{{Measures: []parser.Measure{{Agg: aggregate.Users, Of: q.Trend.Series[0].Measures[0].Of}}}}
 				personNumbers["value"] = true
 			} else {
 				personNumbers["value"] = false

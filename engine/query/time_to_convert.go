@@ -1,5 +1,7 @@
 package query
 
+import "spoor/engine/query/kernel"
+
 // TimeToConvert is the time from the first step of a funnel to the last, over
 // those who converted.
 type TimeToConvert struct {
@@ -20,7 +22,7 @@ const histogramBins = 20
 
 // newTimeToConvert sums up times in microseconds, at least one; it reorders them.
 func newTimeToConvert(micros []int64) *TimeToConvert {
-	q := quantiles(micros, 0, 0.5, 0.9, 1)
+	q := kernel.Quantiles(micros, 0, 0.5, 0.9, 1)
 	t := &TimeToConvert{MedianSeconds: q[1] / 1e6, P90Seconds: q[2] / 1e6}
 	lo, hi := int64(q[0]), int64(q[3])
 	if lo == hi {

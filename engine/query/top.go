@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"spoor/engine/query/aggregate"
+	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/engine/value"
@@ -30,7 +32,7 @@ func (x *exec) top() (Result, error) {
 		return nil, err
 	}
 	m := measurement{
-		Measure: &parser.Measure{Agg: parser.AggCount}, events: sel, by: []scan.Field{x.field(&x.q.Top.Field)},
+		Measure: &parser.Measure{Agg: aggregate.Count}, events: sel, by: []scan.Field{x.field(&x.q.Top.Field)},
 		times: scan.Times{From: x.from, To: x.to}, buckets: &timeBuckets{Starts: []int64{x.from, x.to}},
 	}
 	a := &TopResult{Field: x.q.Top.Field.String()}
@@ -101,8 +103,8 @@ func (x *exec) topOfCandidates(m measurement, sketch *scan.Sketch) ([]TopValue, 
 		return some
 	}
 	counters := sketch.Counters()
-	guess := nth(slices.Clone(counters), max(len(counters)-2*x.q.Limit, 0))
-	values, _, err := x.mostFrequent(candidates(guess), parser.AggUsers)
+	guess := kernel.Nth(slices.Clone(counters), max(len(counters)-2*x.q.Limit, 0))
+	values, _, err := x.mostFrequent(candidates(guess), aggregate.Users)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +120,7 @@ func (x *exec) topOfCandidates(m measurement, sketch *scan.Sketch) ([]TopValue, 
 
 // topOfMany counts the events of all values, and then the people of the most frequent ones.
 func (x *exec) topOfMany(m measurement) ([]TopValue, error) {
-	values, more, err := x.mostFrequent(m, parser.AggCount)
+	values, more, err := x.mostFrequent(m, aggregate.Count)
 	if err != nil {
 		return nil, err
 	}
@@ -128,12 +130,12 @@ func (x *exec) topOfMany(m measurement) ([]TopValue, error) {
 			m.only[v.Value] = true
 		}
 	}
-	values, _, err = x.mostFrequent(m, parser.AggUsers)
+	values, _, err = x.mostFrequent(m, aggregate.Users)
 	return values, err
 }
 
-// mostFrequent returns the values up to the limit of the query, and whether there are more. With AggCount, they have no users.
-func (x *exec) mostFrequent(m measurement, agg parser.Agg) (values []TopValue, more bool, err error) {
+// mostFrequent returns the values up to the limit of the query, and whether there are more. With aggregate.Count, they have no users.
+func (x *exec) mostFrequent(m measurement, agg aggregate.Func) (values []TopValue, more bool, err error) {
 	m.Measure = &parser.Measure{Agg: agg}
 	groups := scan.NewTuples(1)
 	cells, err := x.measure(m, groups)
@@ -146,8 +148,9 @@ func (x *exec) mostFrequent(m measurement, agg parser.Agg) (values []TopValue, m
 		if v.Value == nil {
 			continue
 		}
-		if agg == parser.AggUsers {
-			v.Users = cells.users[g].Count()
+		if agg == aggregate.Users {
+			users, _ := cells.Value(g)
+			v.Users = int(users)
 		}
 		values = append(values, v)
 	}

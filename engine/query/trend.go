@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/engine/value"
@@ -102,7 +103,7 @@ func (x *exec) trendMeasure(m *parser.Measure, ranges []measuredRange, groups *s
 	if err != nil {
 		return nil, err
 	}
-	if input := m.Input(); input != nil && m.Agg != parser.AggDistinct {
+	if input := m.Input(); input != nil && m.Agg.Input() != aggregate.Values {
 		x.noteNumericMeasure(input, sel)
 	}
 	by := x.byFields()
@@ -121,7 +122,7 @@ func (x *exec) trendMeasure(m *parser.Measure, ranges []measuredRange, groups *s
 		if err != nil {
 			return nil, err
 		}
-		out[r] = &windowed{cells: values, windows: w, stop: x.ctx.Err}
+		out[r] = &windowed{cells: values, windows: w, isTotal: m.Total, stop: x.ctx.Err}
 	}
 	return out, nil
 }

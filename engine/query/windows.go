@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/parser"
 )
 
@@ -85,7 +86,8 @@ func (x *exec) earlier(t, duration int64) int64 {
 type windowed struct {
 	*cells
 	*windows
-	stop func() error // an error ends the work: long windows over short periods take a while
+	isTotal bool         // it is about all groups together
+	stop    func() error // an error ends the work: long windows over short periods take a while
 	// sum is what the windows that begin with the same part have in common, of one group.
 	sum struct {
 		cells *cells
@@ -102,7 +104,7 @@ func (m *windowed) total(group int) (v float64, ok bool) { return m.over(group, 
 
 // size returns the number of events of a group. A total is of no group.
 func (m *windowed) size(group int) int64 {
-	if m.measure.Total {
+	if m.isTotal {
 		return 0
 	}
 	return m.cells.size(group)
@@ -110,11 +112,11 @@ func (m *windowed) size(group int) int64 {
 
 // has reports whether a period has any events of a group.
 func (m *windowed) has(group, period int) bool {
-	if m.measure.Total {
+	if m.isTotal {
 		return false
 	}
 	for i := m.own[period].from; i < m.own[period].to; i++ {
-		if m.cells.has(group*m.periods + i) {
+		if m.cells.has(group*m.Periods + i) {
 			return true
 		}
 	}
@@ -130,42 +132,45 @@ func (m *windowed) over(group int, in partRange) (v float64, ok bool) {
 // personsOver returns how many persons have a value in some parts together. The measure must be one with a value per user.
 func (m *windowed) personsOver(group int, in partRange) int {
 	c, i := m.cellOver(group, in)
-	if i >= len(c.people) {
+	if !c.has(i) {
 		return 0
 	}
-	return len(c.people[i].who)
+	return len(c.State.(*aggregate.PerPerson).Persons(i))
 }
 
 // cellOver returns a cell with everything in some parts. It is valid until the next call.
 func (m *windowed) cellOver(group int, in partRange) (c *cells, i int) {
-	if m.measure.Total {
+	if m.isTotal {
 		group = 0
 	}
 	if group >= m.groups() {
 		return m.cells, math.MaxInt
 	}
 	if in.to-in.from == 1 {
-		return m.cells, group*m.periods + in.from
+		return m.cells, group*m.Periods + in.from
 	}
 	s := &m.sum
 	if s.cells == nil || s.group != group || s.from != in.from || s.to > in.to {
-		s.cells = newCells(m.measure, 1, m.persons)
-		s.cells.valueGroups = m.valueGroups
-		s.cells.grow(1)
+		s.cells = m.like(1)
+		s.cells.Grow(1)
 		s.group = group
 		s.partRange = partRange{in.from, in.from}
 	}
 	for ; s.to < in.to && m.stop() == nil; s.to++ {
-		if i := group*m.periods + s.to; m.cells.has(i) {
-			s.cells.mergeCell(0, m.cells, i)
+		if i := group*m.Periods + s.to; m.cells.has(i) {
+			s.cells.Merge(0, &m.Cells, i)
 		}
 	}
 	return s.cells, 0
 }
 
 func (m *windowed) together(groups []trendGroup) *windowed {
-	if m.measure.Total {
+	if m.isTotal {
 		return m
 	}
-	return &windowed{cells: m.cells.together(groups), windows: m.windows, stop: m.stop}
+	one := m.like(m.Periods)
+	for _, g := range groups {
+		one.mergeGroup(0, 0, m.cells, g.index)
+	}
+	return &windowed{cells: one, windows: m.windows, stop: m.stop}
 }

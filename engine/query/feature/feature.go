@@ -6,13 +6,10 @@ package feature
 import (
 	"cmp"
 	"math"
-	"slices"
 	"sort"
 	"strings"
 
-	"gonum.org/v1/gonum/floats"
-	"gonum.org/v1/gonum/stat"
-
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/parser"
 	"spoor/engine/value"
 )
@@ -79,19 +76,7 @@ func (h *history) order(a, b *observation) int {
 }
 
 // takesNumbers reports whether the feature calculates with the values of events.
-func (f *Feature) takesNumbers() bool { return f.Agg.HasField() && f.Since == 0 && !f.takesValues() }
-
-// takesValues reports whether the values of events can have any type.
-func (f *Feature) takesValues() bool {
-	if f.Since != 0 {
-		return false
-	}
-	switch f.Agg {
-	case parser.AggFirst, parser.AggLast, parser.AggMode, parser.AggDistinct:
-		return true
-	}
-	return false
-}
+func (f *Feature) takesNumbers() bool { return f.Agg.HasField() && f.Since == 0 && !f.TakesValues() }
 
 // at returns the value at a time, of a person's events in order, whose values are in a list. Only events before that time count which were known then.
 // The result is nil, a float64, or a value of an event: string, bool, int64, value.BigInt, value.Moment, value.Label or
@@ -104,70 +89,33 @@ func (f *Feature) at(events []observation, values []any, at int64) any {
 	switch {
 	case f.Since != 0:
 		return f.timeSince(events, at)
-	case f.takesValues():
+	case f.TakesValues():
 		return f.chosenValue(events, values, at)
 	}
 	var numbers []float64
+	takesNumbers := f.takesNumbers()
 	count := 0
 	for i := range events {
 		if events[i].known < at {
 			count++
-			if f.takesNumbers() {
+			if takesNumbers {
 				numbers = append(numbers, math.Float64frombits(events[i].value))
 			}
 		}
 	}
-	if f.Agg == parser.AggCount {
+	if f.Agg == aggregate.Count {
 		return float64(count)
 	}
-	value := f.calculate(numbers)
-	if number, ok := value.(float64); ok && (math.IsInf(number, 0) || math.IsNaN(number)) {
-		return nil // it has overflowed
-	}
-	return value
-}
-
-// calculate aggregates numbers. Of none, the sum is 0 and everything else is missing.
-func (f *Feature) calculate(numbers []float64) any {
-	if f.Agg == parser.AggSum {
-		return floats.SumCompensated(numbers)
-	}
-	if len(numbers) == 0 {
+	v, ok := aggregate.Spec{Func: f.Agg, Percentile: f.Percentile}.Of(numbers)
+	if !ok || math.IsInf(v, 0) || math.IsNaN(v) { // it can overflow
 		return nil
 	}
-	switch f.Agg {
-	case parser.AggAvg:
-		return floats.SumCompensated(numbers) / float64(len(numbers))
-	case parser.AggMin:
-		return slices.Min(numbers)
-	case parser.AggMax:
-		return slices.Max(numbers)
-	case parser.AggMedian:
-		return quantile(numbers, 0.5)
-	case parser.AggPercentile:
-		return quantile(numbers, f.Percentile/100)
-	case parser.AggStddev:
-		if len(numbers) > 1 {
-			return stat.StdDev(numbers, nil)
-		}
-	}
-	return nil
-}
-
-// quantile interpolates between the two nearest numbers, like the percentiles of a trend. It sorts them.
-func quantile(numbers []float64, share float64) float64 {
-	slices.Sort(numbers)
-	place := share * float64(len(numbers)-1)
-	low := int(place)
-	if low == len(numbers)-1 {
-		return numbers[low]
-	}
-	return numbers[low] + (place-float64(low))*(numbers[low+1]-numbers[low])
+	return v
 }
 
 // timeSince returns the time since the first or last event in units of Since.
 func (f *Feature) timeSince(events []observation, at int64) any {
-	if f.Agg == parser.AggLast {
+	if f.Agg == aggregate.Last {
 		for i := len(events) - 1; i >= 0; i-- {
 			if events[i].known < at {
 				return float64(at-events[i].time) / float64(f.Since)
@@ -193,18 +141,18 @@ func (f *Feature) chosenValue(events []observation, values []any, at int64) any 
 			continue
 		}
 		last = events[i].value
-		if f.Agg == parser.AggFirst {
+		if f.Agg == aggregate.First {
 			return values[last]
 		}
-		if f.Agg != parser.AggLast {
+		if f.Agg != aggregate.Last {
 			times[last]++
 			most = max(most, times[last])
 		}
 	}
-	if f.Agg == parser.AggDistinct {
+	if f.Agg == aggregate.Distinct {
 		return float64(len(times))
 	}
-	if f.Agg == parser.AggMode {
+	if f.Agg == aggregate.Mode {
 		for i := len(events) - 1; i >= 0; i-- { // of several, the one that was used last
 			if events[i].known < at && times[events[i].value] == most {
 				return values[events[i].value]

@@ -65,10 +65,10 @@ func (r *reader) open(view *engine.View, identity scan.Identity, persons scan.Pe
 		}
 		out.Feature = f
 		out.earliest = f.earliest(now)
-		if f.takesNumbers() || f.takesValues() {
+		if f.takesNumbers() || f.TakesValues() {
 			out.value = fieldOf(f, &f.Field)
 		}
-		out.isNamed = f.takesValues() && (len(f.Of.Alternatives) > 1 || f.Of.Alternatives[0].Any)
+		out.isNamed = f.TakesValues() && (len(f.Of.Alternatives) > 1 || f.Of.Alternatives[0].Any)
 		compiler := scan.Compiler{Location: f.Location(), Coerce: true, Where: func(field *parser.Field, t scan.Test) *scan.Filter {
 			return scan.Where(fieldOf(f, field), t)
 		}}
@@ -190,7 +190,7 @@ func (r *reader) collect(f *stream, s *segment.Section, selected scan.Bits, h *h
 				continue
 			}
 			e.value = math.Float64bits(r.numbers[row])
-		case f.takesValues():
+		case f.TakesValues():
 			group := r.groups[row]
 			if group == 0 {
 				continue
@@ -254,7 +254,7 @@ func (r *reader) readValues(f *stream, s *segment.Section, from, to int) error {
 	case f.takesNumbers():
 		r.numbers = slices.Grow(r.numbers[:0], n)[:n]
 		return r.w.ReadNumbers(s, f.value, r.numbers, from, to)
-	case f.takesValues():
+	case f.TakesValues():
 		r.groups = slices.Grow(r.groups[:0], n)[:n]
 		if f.groups == nil {
 			f.groups = scan.NewGroups()

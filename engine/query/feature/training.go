@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"spoor/engine"
-	"spoor/engine/query/parser"
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/scan"
 	"spoor/segment"
 	"spoor/segment/batch"
@@ -44,7 +44,7 @@ func (c *Column) Value(label int) any {
 }
 
 // calculates reports whether the values of the feature are always numbers.
-func (f *Feature) calculates() bool { return !f.takesValues() || f.Agg == parser.AggDistinct }
+func (f *Feature) calculates() bool { return !f.TakesValues() || f.Agg == aggregate.Distinct }
 
 // Options of a training set.
 type Options struct {

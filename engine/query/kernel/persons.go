@@ -9,28 +9,28 @@ import (
 
 // OrdinalSet is a set of numbered persons or values: a list while there are few, then a bitmap.
 type OrdinalSet struct {
-	N    int // number of all persons or values so far
-	list []uint32
-	bits index.Bits
+	N    int      // number of all persons or values so far
+	List []uint32 // exported, like Bits, so that a set can be serialized
+	Bits index.Bits
 }
 
 // OrdinalSetOf returns a set that takes over a bitmap.
-func OrdinalSetOf(bits index.Bits) OrdinalSet { return OrdinalSet{N: len(bits) * 64, bits: bits} }
+func OrdinalSetOf(bits index.Bits) OrdinalSet { return OrdinalSet{N: len(bits) * 64, Bits: bits} }
 
 // Add adds an ordinal, which must be below N.
 func (s *OrdinalSet) Add(ordinal uint32) {
-	if s.bits != nil {
-		if int(ordinal>>6) >= len(s.bits) {
+	if s.Bits != nil {
+		if int(ordinal>>6) >= len(s.Bits) {
 			s.lengthen()
 		}
-		s.bits.Set(ordinal)
+		s.Bits.Set(ordinal)
 		return
 	}
-	if n := len(s.list); n > 0 && s.list[n-1] == ordinal {
+	if n := len(s.List); n > 0 && s.List[n-1] == ordinal {
 		return
 	}
-	s.list = append(s.list, ordinal)
-	if len(s.list) > 64 && len(s.list) > s.N/32 {
+	s.List = append(s.List, ordinal)
+	if len(s.List) > 64 && len(s.List) > s.N/32 {
 		s.toBits()
 	}
 }
@@ -49,7 +49,7 @@ func AddEach(sets []OrdinalSet, at, ordinals []uint32) {
 func setBits(sets []OrdinalSet, at, ordinals []uint32) int {
 	ordinals = ordinals[:len(at)]
 	for i, set := range at {
-		words, ordinal := sets[set].bits, ordinals[i]
+		words, ordinal := sets[set].Bits, ordinals[i]
 		if int(ordinal>>6) >= len(words) {
 			return i
 		}
@@ -60,16 +60,16 @@ func setBits(sets []OrdinalSet, at, ordinals []uint32) int {
 
 // AddAll adds ordinals, which must be below N.
 func (s *OrdinalSet) AddAll(ordinals []uint32) {
-	for ; s.bits == nil; ordinals = ordinals[1:] {
+	for ; s.Bits == nil; ordinals = ordinals[1:] {
 		if len(ordinals) == 0 {
 			return
 		}
 		s.Add(ordinals[0])
 	}
-	if len(s.bits)*64 < s.N {
+	if len(s.Bits)*64 < s.N {
 		s.lengthen()
 	}
-	words := s.bits
+	words := s.Bits
 	for _, ordinal := range ordinals {
 		words.Set(ordinal)
 	}
@@ -78,54 +78,54 @@ func (s *OrdinalSet) AddAll(ordinals []uint32) {
 // lengthen makes room for N ordinals, and for some more that may follow.
 func (s *OrdinalSet) lengthen() {
 	long := index.NewBits(s.N + s.N/4)
-	copy(long, s.bits)
-	s.bits = long
+	copy(long, s.Bits)
+	s.Bits = long
 }
 
 func (s *OrdinalSet) toBits() {
-	s.bits = index.NewBits(s.N)
-	for _, ordinal := range s.list {
-		s.bits.Set(ordinal)
+	s.Bits = index.NewBits(s.N)
+	for _, ordinal := range s.List {
+		s.Bits.Set(ordinal)
 	}
-	s.list = nil
+	s.List = nil
 }
 
 // Merge adds the ordinals of o, which must have the same N.
 func (s *OrdinalSet) Merge(o *OrdinalSet) {
 	s.N = max(s.N, o.N)
-	if o.bits != nil {
-		if s.bits == nil {
+	if o.Bits != nil {
+		if s.Bits == nil {
 			s.toBits()
 		}
-		s.bits.Or(o.bits)
+		s.Bits.Or(o.Bits)
 		return
 	}
-	for _, ordinal := range o.list {
+	for _, ordinal := range o.List {
 		s.Add(ordinal)
 	}
 }
 
 // Count returns the number of ordinals.
 func (s *OrdinalSet) Count() int {
-	if s.bits != nil {
-		return s.bits.Count()
+	if s.Bits != nil {
+		return s.Bits.Count()
 	}
 	s.compact()
-	return len(s.list)
+	return len(s.List)
 }
 
 func (s *OrdinalSet) compact() {
-	slices.Sort(s.list)
-	s.list = slices.Compact(s.list)
+	slices.Sort(s.List)
+	s.List = slices.Compact(s.List)
 }
 
 // Each calls f with each ordinal, in any order, and with some of them several times. It does not change the set, which
 // several queries can share.
 func (s *OrdinalSet) Each(f func(ordinal uint32)) {
-	for _, ordinal := range s.list {
+	for _, ordinal := range s.List {
 		f(ordinal)
 	}
-	for i, word := range s.bits {
+	for i, word := range s.Bits {
 		for ; word != 0; word &= word - 1 {
 			f(uint32(i*64 + bits.TrailingZeros64(word)))
 		}
@@ -175,4 +175,14 @@ func (p *NamePage) Names() (names []string, more bool) {
 		return p.names[:p.Limit], true
 	}
 	return append([]string{}, p.names...), false
+}
+
+// Lengthen returns s with length n; what is new is zero.
+func Lengthen[T any](s []T, n int) []T {
+	if n <= cap(s) {
+		return s[:n]
+	}
+	long := make([]T, n, max(n, 2*cap(s)))
+	copy(long, s)
+	return long
 }

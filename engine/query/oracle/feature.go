@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/parser"
 )
 
@@ -34,7 +35,7 @@ func (s *Store) Feature(f *parser.Feature, id string, at int64) any {
 		}
 		h := hit{event: e}
 		if f.Agg.HasField() && f.Since == 0 {
-			if slices.Contains([]parser.Agg{parser.AggFirst, parser.AggLast, parser.AggMode, parser.AggDistinct}, f.Agg) {
+			if slices.Contains([]aggregate.Func{aggregate.First, aggregate.Last, aggregate.Mode, aggregate.Distinct}, f.Agg) {
 				if h.value = r.read(p, e, &f.Field); !h.value.present() {
 					continue
 				}
@@ -51,7 +52,7 @@ func (s *Store) Feature(f *parser.Feature, id string, at int64) any {
 		return cmp.Or(cmp.Compare(a.event.Time, b.event.Time), cmp.Compare(a.event.Name, b.event.Name),
 			cmp.Compare(a.event.ReceivedAt, b.event.ReceivedAt))
 	})
-	if f.Agg == parser.AggCount {
+	if f.Agg == aggregate.Count {
 		return float64(len(hits))
 	}
 	numbers := []float64{}
@@ -62,31 +63,31 @@ func (s *Store) Feature(f *parser.Feature, id string, at int64) any {
 	}
 	var n *float64
 	switch f.Agg {
-	case parser.AggSum:
+	case aggregate.Sum:
 		return sum(numbers)
-	case parser.AggDistinct:
+	case aggregate.Distinct:
 		return float64(len(times))
-	case parser.AggAvg:
+	case aggregate.Avg:
 		n = mean(numbers)
-	case parser.AggMin:
+	case aggregate.Min:
 		n = quantile(numbers, 0)
-	case parser.AggMax:
+	case aggregate.Max:
 		n = quantile(numbers, 1)
-	case parser.AggMedian:
+	case aggregate.Median:
 		n = median(numbers)
-	case parser.AggPercentile:
+	case aggregate.Percentile:
 		n = quantile(numbers, f.Percentile/100)
-	case parser.AggStddev:
+	case aggregate.Stddev:
 		n = deviation(numbers)
 	default:
 		if len(hits) == 0 {
 			return nil
 		}
 		chosen := hits[len(hits)-1]
-		if f.Agg == parser.AggFirst {
+		if f.Agg == aggregate.First {
 			chosen = hits[0]
 		}
-		if f.Agg == parser.AggMode {
+		if f.Agg == aggregate.Mode {
 			for _, h := range hits {
 				if times[h.value.identity()] >= times[chosen.value.identity()] {
 					chosen = h

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/parser"
 )
 
@@ -270,9 +271,9 @@ func formula(f *parser.Formula, measures []*float64) *float64 {
 // measure makes one number of events; nil where there is none.
 func (r *run) measure(m *parser.Measure, events []taken) *float64 {
 	if m.PerUser != nil {
-		return aggregate(m, r.perUser(m.PerUser, events))
+		return reduce(m, r.perUser(m.PerUser, events))
 	}
-	if m.Agg == parser.AggFirst || m.Agg == parser.AggLast {
+	if m.Agg == aggregate.First || m.Agg == aggregate.Last {
 		events = slices.Clone(events)
 		slices.SortStableFunc(events, func(a, b taken) int {
 			who, other := a.person.who(a.event), b.person.who(b.event)
@@ -305,41 +306,41 @@ func (r *run) measure(m *parser.Measure, events []taken) *float64 {
 		return &v
 	}
 	switch m.Agg {
-	case parser.AggCount:
+	case aggregate.Count:
 		return whole(len(events))
-	case parser.AggUsers:
+	case aggregate.Users:
 		return whole(len(persons))
-	case parser.AggPerUser:
+	case aggregate.PerUser:
 		return quotient(float64(len(events)), float64(len(persons)))
-	case parser.AggDistinct:
+	case aggregate.Distinct:
 		return whole(len(distinct))
 	}
-	return aggregate(m, numbers)
+	return reduce(m, numbers)
 }
 
-// aggregate makes one number of several.
-func aggregate(m *parser.Measure, numbers []float64) *float64 {
+// reduce makes one number of several.
+func reduce(m *parser.Measure, numbers []float64) *float64 {
 	switch m.Agg {
-	case parser.AggSum:
+	case aggregate.Sum:
 		v := sum(numbers)
 		return &v
-	case parser.AggAvg:
+	case aggregate.Avg:
 		return mean(numbers)
-	case parser.AggStddev:
+	case aggregate.Stddev:
 		return deviation(numbers)
-	case parser.AggMin:
+	case aggregate.Min:
 		return quantile(numbers, 0)
-	case parser.AggMax:
+	case aggregate.Max:
 		return quantile(numbers, 1)
-	case parser.AggMedian:
+	case aggregate.Median:
 		return median(numbers)
-	case parser.AggMode:
+	case aggregate.Mode:
 		return mode(numbers)
-	case parser.AggFirst, parser.AggLast:
+	case aggregate.First, aggregate.Last:
 		if len(numbers) == 0 {
 			return nil
 		}
-		if m.Agg == parser.AggLast {
+		if m.Agg == aggregate.Last {
 			return &numbers[len(numbers)-1]
 		}
 		return &numbers[0]
@@ -355,7 +356,7 @@ func (r *run) perUser(v *parser.UserValue, events []taken) (numbers []float64) {
 	}
 	for _, events := range byPerson {
 		of := &parser.Measure{Agg: v.Agg, Field: v.Field}
-		if v.Agg == parser.AggSum && r.measure(&parser.Measure{Agg: parser.AggMin, Field: v.Field}, events) == nil {
+		if v.Agg == aggregate.Sum && r.measure(&parser.Measure{Agg: aggregate.Min, Field: v.Field}, events) == nil {
 			continue // a person without a number has no sum
 		}
 		if n := r.measure(of, events); n != nil {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/value"
 )
 
@@ -376,42 +377,12 @@ func (s *Series) Only() *Measure {
 	return &s.Measures[0]
 }
 
-// Agg is an aggregation.
-type Agg uint8
-
-// The aggregations. Except for AggDistinct, they ignore values that are not numbers.
-const (
-	AggCount      Agg = iota // events
-	AggUsers                 // persons
-	AggPerUser               // events per person who has any: count / users
-	AggSum                   // of Field, as are all below
-	AggAvg                   // mean over events that have the field
-	AggMin                   //
-	AggMax                   //
-	AggMedian                // the same as AggPercentile with 50
-	AggPercentile            // Measure.Percentile
-	AggStddev                // sample standard deviation, like SQL's stddev
-	AggFirst                 // value of the first event that has one
-	AggLast                  // value of the last event that has one
-	AggMode                  // most frequent value; of several, the smallest
-	AggDistinct              // different values
-)
-
-var aggNames = [...]string{
-	AggCount: "count", AggUsers: "users", AggPerUser: "per_user", AggSum: "sum", AggAvg: "avg", AggMin: "min",
-	AggMax: "max", AggMedian: "median", AggPercentile: "p", AggStddev: "stddev", AggFirst: "first", AggLast: "last",
-	AggMode: "mode", AggDistinct: "distinct",
-}
-
-// HasField reports whether the aggregation reads a field.
-func (a Agg) HasField() bool { return a >= AggSum }
-
 // Measure is an aggregation over the events of a selection.
 type Measure struct {
 	At         Pos
-	Agg        Agg
+	Agg        aggregate.Func
 	Field      Field   // if Agg.HasField() and not PerUser
-	Percentile float64 // AggPercentile: 0..100, at most three decimals; p99.9 is 99.9
+	Percentile float64 // aggregate.Percentile: 0..100, at most three decimals; p99.9 is 99.9
 	// PerUser makes it an aggregation over persons: of the value that this one has for each. nil: over events.
 	PerUser *UserValue
 	Window  Window
@@ -422,7 +393,7 @@ type Measure struct {
 
 // UserValue is a value of each person who has such an event: `count per user`, or `sum(price) per user`.
 type UserValue struct {
-	Agg   Agg // AggCount, AggSum, AggAvg, AggMin, AggMax, AggFirst or AggLast
+	Agg   aggregate.Func // one with Definition.PerPerson
 	Field Field
 }
 
@@ -440,7 +411,7 @@ func (m *Measure) TakesOneEvent() bool {
 	if m.PerUser != nil {
 		agg = m.PerUser.Agg
 	}
-	return agg == AggFirst || agg == AggLast
+	return agg.Input() == aggregate.TimedNumbers
 }
 
 // Input returns the field that the measure reads from each event; nil if there is none.
@@ -682,3 +653,12 @@ type ByField struct {
 
 // AtLast is ByField.Step for `at last`.
 const AtLast = -1
+
+// Spec returns the aggregate of the measure with its arguments.
+func (m *Measure) Spec() aggregate.Spec {
+	spec := aggregate.Spec{Func: m.Agg, Percentile: m.Percentile}
+	if m.PerUser != nil {
+		spec.PerPerson = m.PerUser.Agg
+	}
+	return spec
+}

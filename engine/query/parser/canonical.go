@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"spoor/engine/query/aggregate"
 )
 
 // String is the canonical text of the query: one line, clauses in a fixed
@@ -362,7 +364,7 @@ func (g *Goal) String() string {
 	}
 	if g.Cap != 0 {
 		p.raw(" cap ")
-		p.aggregate(AggPercentile, g.Cap)
+		p.aggregate(aggregate.Percentile, g.Cap)
 	}
 	return p.text()
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"spoor/engine/query/aggregate"
 )
 
 // fenced are the blocks of a language in a Markdown text.
@@ -58,7 +60,9 @@ func TestGrammarHasAllKeywords(t *testing.T) {
 	}
 	words = append(words, orderNames[:]...)
 	words = append(words, modelNames[:]...)
-	words = append(words, aggNames[:]...)
+	for _, agg := range aggregate.Funcs() {
+		words = append(words, string(agg))
+	}
 	words = append(words, scopeNames[:]...)
 	words = append(words, funcNames[:]...)
 	for _, op := range compareOps {

@@ -5,17 +5,18 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"spoor/engine/query/aggregate"
 )
 
 // Feature is a value that describes one person at one time, such as `sum(price) of purchase last 90d`. It must not be
 // changed.
 type Feature struct {
-	// Agg is AggCount, AggSum, AggAvg, AggMin, AggMax, AggMedian, AggPercentile, AggStddev, AggDistinct, AggFirst, AggLast
-	// or AggMode. The last three take values of any type.
-	Agg        Agg
+	// Agg is any aggregate that does not count persons. See TakesValues.
+	Agg        aggregate.Func
 	Field      Field   // if Agg.HasField()
-	Percentile float64 // AggPercentile
-	// Since is the unit, in microseconds, of the time since the first or last event: Agg is AggFirst or AggLast and there is
+	Percentile float64 // aggregate.Percentile
+	// Since is the unit, in microseconds, of the time since the first or last event: Agg is aggregate.First or aggregate.Last and there is
 	// no Field. 0: the feature is no such time.
 	Since int64
 	Of    EventSel
@@ -88,7 +89,7 @@ func (p *parser) featureValue(f *Feature) {
 		if p.take(unit.name) {
 			f.Since = unit.micros
 			p.need("since")
-			f.Agg = [...]Agg{AggFirst, AggLast}[p.oneOf([]string{"first", "last"})]
+			f.Agg = [...]aggregate.Func{aggregate.First, aggregate.Last}[p.oneOf([]string{"first", "last"})]
 			f.Of = p.selection()
 			return
 		}
@@ -105,10 +106,9 @@ func (p *parser) featureValue(f *Feature) {
 	p.featureAggregate(f)
 	if f.Agg.HasField() {
 		p.needSymbol("(")
-		switch f.Agg {
-		case AggFirst, AggLast, AggMode, AggDistinct:
+		if f.TakesValues() {
 			f.Field = p.wholeField("a feature")
-		default:
+		} else {
 			f.Field = p.numericField(name.value)
 			if f.Field.Array() != "" {
 				p.fail(f.Field.At, CodeType, "send the total as a property of the event",
@@ -125,14 +125,13 @@ func (p *parser) featureValue(f *Feature) {
 func (p *parser) featureAggregate(f *Feature) {
 	var m Measure
 	if p.percentile(&m) {
-		f.Agg = AggPercentile
+		f.Agg = aggregate.Percentile
 		f.Percentile = m.Percentile
 		return
 	}
-	for agg, name := range aggNames {
-		isAboutPeople := Agg(agg) == AggUsers || Agg(agg) == AggPerUser
-		if Agg(agg) != AggPercentile && !isAboutPeople && p.take(name) {
-			f.Agg = Agg(agg)
+	for _, agg := range aggregate.Funcs() {
+		if agg != aggregate.Percentile && agg.Input() != aggregate.Persons && p.take(string(agg)) {
+			f.Agg = agg
 			return
 		}
 	}
@@ -259,7 +258,7 @@ func (q *Query) Membership() (m *Membership, ok bool) {
 		}
 	}
 	count := func(of EventSel) *Feature {
-		f := &Feature{Agg: AggCount, Of: of, ranged: true, future: true, times: q.Range, q: q}
+		f := &Feature{Agg: aggregate.Count, Of: of, ranged: true, future: true, times: q.Range, q: q}
 		for _, term := range where {
 			f.Where = Conjoin(f.Where, term)
 		}
@@ -315,7 +314,7 @@ func (f *Feature) String() string {
 	if f.Since != 0 {
 		for _, unit := range sinceUnits {
 			if unit.micros == f.Since {
-				p.raw(unit.name + " since " + aggNames[f.Agg] + " ")
+				p.raw(unit.name + " since " + string(f.Agg) + " ")
 			}
 		}
 	} else {
@@ -344,4 +343,9 @@ func (f *Feature) String() string {
 		text += " tz " + quote(f.q.TZ)
 	}
 	return text
+}
+
+// TakesValues reports whether the values of events can have any type. Unlike a trend, a feature need not be a number.
+func (f *Feature) TakesValues() bool {
+	return f.Since == 0 && (f.Agg.Input() > aggregate.Numbers || f.Agg == aggregate.Mode)
 }

@@ -2,6 +2,8 @@ package parser
 
 import (
 	"strconv"
+
+	"spoor/engine/query/aggregate"
 )
 
 func (p *parser) trend() {
@@ -136,12 +138,12 @@ func (p *parser) measure() Measure {
 		p.needSymbol("(")
 		m.PerUser = p.userValue()
 		switch {
-		case m.PerUser != nil && m.Agg == AggDistinct:
-			p.fail(t.at, CodeType, "to count people, use `users`", "`distinct` counts the values of a field, not of people")
-		case m.PerUser != nil && (m.Agg == AggFirst || m.Agg == AggLast):
+		case m.PerUser != nil && m.Agg.Input() == aggregate.Values:
+			p.fail(t.at, CodeType, "to count people, use `users`", "`%s` counts the values of a field, not of people", t.value)
+		case m.PerUser != nil && m.Agg.Input() == aggregate.TimedNumbers:
 			p.fail(t.at, CodeType, "for example: sum(last(balance) per user)", "`%s` takes the value of an event, not of people", t.value)
 		case m.PerUser == nil:
-			if m.Agg == AggDistinct {
+			if m.Agg.Input() == aggregate.Values {
 				m.Field = p.field()
 			} else {
 				m.Field = p.numericField(t.value)
@@ -170,34 +172,34 @@ func (p *parser) measure() Measure {
 }
 
 // aggregate reads the name of an aggregation, and the number of a percentile into m.
-func (p *parser) aggregate(m *Measure) Agg {
+func (p *parser) aggregate(m *Measure) aggregate.Func {
 	if p.percentile(m) {
-		return AggPercentile
+		return aggregate.Percentile
 	}
-	for i, name := range aggNames {
-		if Agg(i) != AggPercentile && p.take(name) {
-			return Agg(i)
+	for _, agg := range aggregate.Funcs() {
+		if agg != aggregate.Percentile && p.take(string(agg)) {
+			return agg
 		}
 	}
 	p.expect(wantOther, "a percentile such as p95")
 	p.unexpected()
-	return 0
+	return ""
 }
 
 // userValue reads `count per user` or `sum(f) per user`; nil if there is a field instead.
 func (p *parser) userValue() *UserValue {
-	for _, agg := range [...]Agg{AggCount, AggSum, AggAvg, AggMin, AggMax, AggFirst, AggLast} {
-		if !p.cur().isWord(aggNames[agg]) {
+	for _, agg := range aggregate.Funcs() {
+		if !agg.Definition().PerPerson || !p.cur().isWord(string(agg)) {
 			continue
 		}
 		v := &UserValue{Agg: agg}
 		switch after := p.peek(1); {
-		case agg == AggCount && after.isWord("per"):
+		case !agg.HasField() && after.isWord("per"):
 			p.next()
-		case agg != AggCount && after.isSymbol("("):
+		case agg.HasField() && after.isSymbol("("):
 			p.next()
 			p.next()
-			v.Field = p.numericField(aggNames[agg])
+			v.Field = p.numericField(string(agg))
 			p.needSymbol(")")
 		default:
 			return nil
@@ -295,7 +297,7 @@ func (p *printer) measure(m *Measure) {
 }
 
 func (p *printer) userValue(v *UserValue) {
-	p.raw(aggNames[v.Agg])
+	p.raw(string(v.Agg))
 	if v.Agg.HasField() {
 		p.raw("(")
 		p.field(&v.Field)
@@ -315,9 +317,9 @@ func (h *Histogram) Value() string {
 	return p.text()
 }
 
-func (p *printer) aggregate(agg Agg, percentile float64) {
-	p.raw(aggNames[agg])
-	if agg == AggPercentile {
+func (p *printer) aggregate(agg aggregate.Func, percentile float64) {
+	p.raw(string(agg))
+	if agg == aggregate.Percentile {
 		p.raw(strconv.FormatFloat(percentile, 'f', -1, 64))
 	}
 }

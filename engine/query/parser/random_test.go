@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/value"
 )
 
@@ -229,20 +230,20 @@ func (g gen) interval() Interval {
 }
 
 func (g gen) measure() Measure {
-	m := Measure{Agg: Agg(g.intn(len(aggNames), "agg")), Of: g.sel()}
+	m := Measure{Agg: rapid.SampledFrom(aggregate.Funcs()).Draw(g.T, "agg"), Of: g.sel()}
 	switch {
-	case m.Agg == AggDistinct:
+	case m.Agg == aggregate.Distinct:
 		m.Field = g.field()
 	case m.Agg.HasField() && !m.TakesOneEvent() && g.yes("per user"):
-		aggs := []Agg{AggCount, AggSum, AggAvg, AggMin, AggMax, AggFirst, AggLast}
+		aggs := []aggregate.Func{aggregate.Count, aggregate.Sum, aggregate.Avg, aggregate.Min, aggregate.Max, aggregate.First, aggregate.Last}
 		m.PerUser = &UserValue{Agg: rapid.SampledFrom(aggs).Draw(g.T, "of each")}
-		if m.PerUser.Agg != AggCount {
+		if m.PerUser.Agg != aggregate.Count {
 			m.PerUser.Field = g.numeric()
 		}
 	case m.Agg.HasField():
 		m.Field = g.product()
 	}
-	if m.Agg == AggPercentile {
+	if m.Agg == aggregate.Percentile {
 		m.Percentile = float64(g.intn(100_001, "percentile")) / 1000
 	}
 	switch g.intn(6, "window") {
@@ -477,7 +478,7 @@ func (g gen) head(q *Query) {
 	case KindHistogram:
 		q.Histogram = &Histogram{Of: g.sel()}
 		if g.yes("of users") {
-			q.Histogram.PerUser = &UserValue{Agg: AggCount}
+			q.Histogram.PerUser = &UserValue{Agg: aggregate.Count}
 		} else {
 			f := g.numeric()
 			q.Histogram.Field = &f

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/parser"
 )
 
@@ -385,23 +386,23 @@ func (t *translation) measure(m *parser.Measure, isSame bool) (string, error) {
 		}
 	}
 	switch m.Agg {
-	case parser.AggCount:
+	case aggregate.Count:
 		return "count(*)" + filter, nil
-	case parser.AggUsers:
+	case aggregate.Users:
 		return "count(distinct person)" + filter, nil
-	case parser.AggPerUser:
+	case aggregate.PerUser:
 		return "(1.0 * count(*)" + filter + " / count(distinct person)" + filter + ")", nil
-	case parser.AggSum:
+	case aggregate.Sum:
 		return "coalesce(sum(" + column + ")" + filter + ", 0)", nil
-	case parser.AggAvg, parser.AggMin, parser.AggMax, parser.AggMedian:
-		return map[parser.Agg]string{
-			parser.AggAvg: "avg", parser.AggMin: "min", parser.AggMax: "max", parser.AggMedian: "median",
+	case aggregate.Avg, aggregate.Min, aggregate.Max, aggregate.Median:
+		return map[aggregate.Func]string{
+			aggregate.Avg: "avg", aggregate.Min: "min", aggregate.Max: "max", aggregate.Median: "median",
 		}[m.Agg] + "(" + column + ")" + filter, nil
-	case parser.AggPercentile:
+	case aggregate.Percentile:
 		return fmt.Sprintf("percentile_cont(%s, %g)%s", column, m.Percentile/100, filter), nil
-	case parser.AggStddev:
+	case aggregate.Stddev:
 		return "stddev_samp(" + column + ")" + filter, nil
-	case parser.AggDistinct:
+	case aggregate.Distinct:
 		return "count(distinct " + column + ")" + filter, nil
 	}
 	return "", t.refuse("this measure")

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"spoor/engine/query/parser"
+	"spoor/engine/query/aggregate"
 )
 
 // top has a row for each value.
@@ -62,7 +62,7 @@ func (w *writer) histogram() string {
 	case h.PerUser.Agg.HasField():
 		number := w.measured(&h.PerUser.Field)
 		value := w.aggregate(h.PerUser.Agg, 0, "true", "("+number+")")
-		if h.PerUser.Agg == parser.AggSum {
+		if h.PerUser.Agg == aggregate.Sum {
 			value = "sum(" + number + ")"
 		}
 		chosen.columns, chosen.groupBy = []string{value + " AS v"}, []string{w.person}

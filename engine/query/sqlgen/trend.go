@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"spoor/engine/query/aggregate"
 	"spoor/engine/query/parser"
 )
 
@@ -125,7 +126,7 @@ func (t *trend) numbers(measures []*measure, byGroup bool) (name string) {
 	columns := []string{t.person, "t", "received", t.d.name("eventId"), t.d.name("eventName")}
 	columns = append(append(columns, flags...), by...)
 	for _, m := range measures {
-		if m.Agg == parser.AggDistinct {
+		if m.Agg == aggregate.Distinct {
 			m.number = "value_" + m.name
 			columns = append(columns, as(t.keyOf(&m.Field).column, m.number))
 		} else if input := m.Input(); input != nil {
@@ -173,7 +174,7 @@ func (t *trend) numbers(measures []*measure, byGroup bool) (name string) {
 	counts := table{columns: slices.Clone(keys), from: placed, groupBy: keys}
 	var parts []string
 	for _, m := range measures {
-		if m.PerUser == nil && m.Agg != parser.AggMode {
+		if m.PerUser == nil && m.Agg != aggregate.Mode {
 			counts.columns = append(counts.columns, t.aggregate(m.Agg, m.Percentile, t.counts(m), m.number)+" AS "+m.name)
 			continue
 		}
@@ -206,9 +207,9 @@ func (t *trend) numbers(measures []*measure, byGroup bool) (name string) {
 	}
 	for _, m := range measures {
 		switch {
-		case m.PerUser != nil && m.Agg == parser.AggSum:
+		case m.PerUser != nil && m.Agg == aggregate.Sum:
 			joined.columns = append(joined.columns, "coalesce("+m.name+", 0) AS "+m.name)
-		case m.PerUser != nil || m.Agg == parser.AggMode:
+		case m.PerUser != nil || m.Agg == aggregate.Mode:
 			joined.columns = append(joined.columns, m.name)
 		}
 	}
@@ -282,35 +283,38 @@ func (t *trend) placed(from string) (name string, keys []string) {
 }
 
 // aggregate returns one number of the events, or the persons, for which a condition is true.
-func (w *writer) aggregate(agg parser.Agg, percentile float64, condition, number string) string {
+func (w *writer) aggregate(agg aggregate.Func, percentile float64, condition, number string) string {
 	of := when(condition, number)
 	switch agg {
-	case parser.AggCount:
+	case aggregate.Count:
 		return counted(condition)
-	case parser.AggUsers:
+	case aggregate.Users:
 		return "count(DISTINCT " + when(condition, w.person) + ")"
-	case parser.AggPerUser:
+	case aggregate.PerUser:
 		return w.quotient(counted(condition), "count(DISTINCT "+when(condition, w.person)+")")
-	case parser.AggDistinct:
+	case aggregate.Distinct:
 		return "count(DISTINCT " + of + ")"
-	case parser.AggSum:
+	case aggregate.Sum:
 		return "coalesce(sum(" + of + "), 0)"
-	case parser.AggAvg:
+	case aggregate.Avg:
 		return "avg(" + of + ")"
-	case parser.AggMin:
+	case aggregate.Min:
 		return "min(" + of + ")"
-	case parser.AggMax:
+	case aggregate.Max:
 		return "max(" + of + ")"
-	case parser.AggMedian:
+	case aggregate.Median:
 		return fmt.Sprintf(w.quantile, of, "0.5")
-	case parser.AggPercentile:
+	case aggregate.Percentile:
 		return fmt.Sprintf(w.quantile, of, fmt.Sprint(percentile/100))
-	case parser.AggStddev:
+	case aggregate.Stddev:
 		return fmt.Sprintf(w.deviation, of)
+	}
+	if agg.Input() != aggregate.TimedNumbers {
+		panic(refuse("the aggregate `%s`", agg))
 	}
 	w.caveat = tiedEvents
 	order := []string{"t", w.d.name("eventName"), "substr(person, 3)", "received", w.d.name("eventId")}
-	if agg == parser.AggLast {
+	if agg == aggregate.Last {
 		return fmt.Sprintf(w.lastBy, of, list(order))
 	}
 	return fmt.Sprintf(w.firstBy, of, list(order))
@@ -326,14 +330,14 @@ func (t *trend) part(m *measure, from string, keys []string) string {
 	columns := slices.Clone(keys)
 	if m.PerUser != nil {
 		value := t.aggregate(m.PerUser.Agg, 0, "true", m.number)
-		if m.PerUser.Agg == parser.AggSum { // a person without a number has no sum
+		if m.PerUser.Agg == aggregate.Sum { // a person without a number has no sum
 			value = "sum(" + m.number + ")"
 		}
 		person := append(slices.Clone(keys), t.person)
 		from = t.step("per_person", "", table{columns: append(slices.Clone(person), value+" AS v"), from: from, where: []string{condition}, groupBy: person})
 		condition, number = "true", "v"
 	}
-	if m.Agg != parser.AggMode {
+	if m.Agg != aggregate.Mode {
 		return t.step("part", "", table{columns: append(columns, t.aggregate(m.Agg, m.Percentile, condition, number)+" AS "+m.name), from: from, groupBy: keys})
 	}
 	values := append(slices.Clone(keys), number)
@@ -422,7 +426,7 @@ func (t *trend) withTotals(own, totals string) string {
 	}
 	for _, m := range t.measures {
 		column := m.name
-		if m.PerUser == nil && (m.Agg == parser.AggCount || m.Agg == parser.AggUsers || m.Agg == parser.AggDistinct) || m.Agg == parser.AggSum {
+		if m.PerUser == nil && (m.Agg == aggregate.Count || m.Agg == aggregate.Users || m.Agg == aggregate.Distinct) || m.Agg == aggregate.Sum {
 			column = "coalesce(" + m.name + ", 0)"
 		}
 		columns = append(columns, as(column, m.name))

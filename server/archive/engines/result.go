@@ -629,9 +629,8 @@ func nothing(s *parser.Series, f *parser.Formula) *float64 {
 	case parser.OpNumber:
 		return number(f.Number)
 	case parser.OpMeasure:
-		switch s.Measures[f.Measure].Agg {
-		case parser.AggCount, parser.AggUsers, parser.AggSum, parser.AggDistinct:
-			return number(0)
+		if v, ok := s.Measures[f.Measure].Spec().Of(nil); ok {
+			return number(v)
 		}
 		return nil
 	}

@@ -1,4 +1,4 @@
-package query
+package kernel
 
 import (
 	"iter"
@@ -8,15 +8,15 @@ import (
 	"sort"
 )
 
-// quantiles returns values at the given shares of the order of vals, ascending
+// Quantiles returns values at the given shares of the order of vals, ascending
 // shares in 0..1, interpolated linearly between the two nearest. It does not
 // sort: histograms find the few values that must be ordered. There must be a value.
-func quantiles(vals []int64, shares ...float64) []float64 {
-	return quantilesOf([][]int64{vals}, shares...)
+func Quantiles(vals []int64, shares ...float64) []float64 {
+	return QuantilesOf([][]int64{vals}, shares...)
 }
 
-// quantilesOf does the same for values in pieces, none of which is empty.
-func quantilesOf(pieces [][]int64, shares ...float64) []float64 {
+// QuantilesOf does the same for values in pieces, none of which is empty.
+func QuantilesOf(pieces [][]int64, shares ...float64) []float64 {
 	n := 0
 	for _, vals := range pieces {
 		n += len(vals)
@@ -52,13 +52,13 @@ func (r *ranks) at(rank int) int64 {
 		r.vals = r.values(r.pieces, b, r.vals[:0])
 		r.found = b
 	}
-	return nth(slices.Clone(r.vals), rank-r.before[r.found])
+	return Nth(slices.Clone(r.vals), rank-r.before[r.found])
 }
 
-// orderedFloats are numbers as integers of the same order. They are in pieces that are never copied.
-type orderedFloats struct {
-	pieces [][]int64
-	count  int
+// Floats is a list of numbers, stored as integers of the same order. They are in pieces that are never copied.
+type Floats struct {
+	Pieces [][]int64
+	Count  int
 }
 
 // The first piece is that long. Each next one doubles the room, up to the longest.
@@ -67,28 +67,29 @@ const (
 	longestPiece = 1 << 16
 )
 
-func (f *orderedFloats) add(v float64) {
-	last := len(f.pieces) - 1
-	if last < 0 || len(f.pieces[last]) == cap(f.pieces[last]) {
-		f.pieces = append(f.pieces, make([]int64, 0, min(max(f.count, firstPiece), longestPiece)))
+// Add adds a number.
+func (f *Floats) Add(v float64) {
+	last := len(f.Pieces) - 1
+	if last < 0 || len(f.Pieces[last]) == cap(f.Pieces[last]) {
+		f.Pieces = append(f.Pieces, make([]int64, 0, min(max(f.Count, firstPiece), longestPiece)))
 		last++
 	}
-	f.pieces[last] = append(f.pieces[last], orderedFloat(v))
-	f.count++
+	f.Pieces[last] = append(f.Pieces[last], orderedFloat(v))
+	f.Count++
 }
 
-// merge adds the numbers of o, and shares their memory.
-func (f *orderedFloats) merge(o *orderedFloats) {
-	for _, piece := range o.pieces {
-		f.pieces = append(f.pieces, slices.Clip(piece))
+// Merge adds the numbers of o, and shares their memory.
+func (f *Floats) Merge(o *Floats) {
+	for _, piece := range o.Pieces {
+		f.Pieces = append(f.Pieces, slices.Clip(piece))
 	}
-	f.count += o.count
+	f.Count += o.Count
 }
 
-// all returns the numbers in no order.
-func (f *orderedFloats) all() iter.Seq[float64] {
+// All returns the numbers in no order.
+func (f *Floats) All() iter.Seq[float64] {
 	return func(yield func(float64) bool) {
-		for _, piece := range f.pieces {
+		for _, piece := range f.Pieces {
 			for _, i := range piece {
 				if !yield(fromOrdered(i)) {
 					return
@@ -107,62 +108,23 @@ func fromOrdered(i int64) float64 {
 	return math.Float64frombits(uint64(i ^ int64(uint64(i>>63)>>1)))
 }
 
-// mode returns the most frequent value, and the smallest of several. There must be a value.
-func (f *orderedFloats) mode() (v float64) {
-	times := map[int64]int{}
-	for _, piece := range f.pieces {
-		for _, i := range piece {
-			times[i]++
-		}
-	}
-	zero, negativeZero := orderedFloat(0), orderedFloat(math.Copysign(0, -1))
-	if n := times[negativeZero]; n > 0 {
-		times[zero] += n
-		delete(times, negativeZero)
-	}
-	most, best := 0, int64(0)
-	for i, n := range times {
-		if n > most || n == most && i < best {
-			most, best = n, i
-		}
-	}
-	return fromOrdered(best)
-}
+// Percentile interpolates between the two nearest values. There must be a value.
+func (f *Floats) Percentile(p float64) float64 { return f.Quantiles()(p / 100) }
 
-// stddev returns the sample standard deviation. ok is false for a single value, which has none.
-func (f *orderedFloats) stddev() (v float64, ok bool) {
-	if f.count < 2 {
-		return 0, false
-	}
-	var total, squares sum
-	for v := range f.all() {
-		total.add(v)
-	}
-	mean := total.value() / float64(f.count)
-	for v := range f.all() {
-		distance := v - mean
-		squares.add(distance * distance)
-	}
-	return math.Sqrt(squares.value() / float64(f.count-1)), true
-}
-
-// percentile interpolates between the two nearest values. There must be a value.
-func (f *orderedFloats) percentile(p float64) float64 { return f.quantiles()(p / 100) }
-
-// quantiles returns a function for the value at a share of the order, interpolated between the two nearest. There must
+// Quantiles returns a function for the value at a share of the order, interpolated between the two nearest. There must
 // be a value.
-func (f *orderedFloats) quantiles() func(share float64) float64 {
+func (f *Floats) Quantiles() func(share float64) float64 {
 	var value func(rank int) float64
-	if f.count <= fewValues {
-		sorted := slices.Concat(f.pieces...)
+	if f.Count <= fewValues {
+		sorted := slices.Concat(f.Pieces...)
 		slices.Sort(sorted)
 		value = func(rank int) float64 { return fromOrdered(sorted[rank]) }
 	} else {
-		ranks := newRanks(f.pieces)
+		ranks := newRanks(f.Pieces)
 		value = func(rank int) float64 { return fromOrdered(ranks.at(rank)) }
 	}
 	return func(share float64) float64 {
-		place := share * float64(f.count-1)
+		place := share * float64(f.Count-1)
 		rank := int(place)
 		low := value(rank)
 		if part := place - float64(rank); part > 0 {
@@ -221,8 +183,8 @@ func (h *histogram) values(pieces [][]int64, bin int, dst []int64) []int64 {
 // fewValues are compared rather than counted once more.
 const fewValues = 512
 
-// nth is the value at rank of the order of vals, which it uses as memory.
-func nth(vals []int64, rank int) int64 {
+// Nth is the value at rank of the order of vals, which it uses as memory.
+func Nth(vals []int64, rank int) int64 {
 	for len(vals) > fewValues {
 		h := newHistogram([][]int64{vals})
 		bin := h.bin(rank)
@@ -235,7 +197,7 @@ func nth(vals []int64, rank int) int64 {
 	return quickselect(vals, rank)
 }
 
-// quickselect is nth for few values (Hoare's algorithm). It takes quadratic time in the worst case.
+// quickselect is Nth for few values (Hoare's algorithm). It takes quadratic time in the worst case.
 func quickselect(vals []int64, rank int) int64 {
 	const sorted = 12 // up to as many values are sorted
 	for len(vals) > sorted {
