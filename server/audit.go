@@ -232,11 +232,11 @@ func (s *Server) auditQuery(ctx *fasthttp.RequestCtx, text string) {
 
 // showsUsers reports whether the result of a query names people, or depends on the id of one.
 func showsUsers(text string) bool {
-	if strings.Contains(text, "userId") || strings.Contains(text, "anonymousId") {
-		return true
-	}
 	q, err := parser.Parse(text)
-	return err == nil && q.ListsPeople()
+	if err != nil { // SQL, which has no syntax tree of ours
+		return strings.Contains(text, "userId") || strings.Contains(text, "anonymousId")
+	}
+	return q.ListsPeople() || q.Dependencies()&parser.OnIDs != 0
 }
 
 // actorOf returns who sent a request, whether or not it was admitted.

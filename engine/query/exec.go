@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"slices"
 	"sort"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -232,52 +231,8 @@ func (x *exec) selects(sel *parser.EventSel) (*selection, error) {
 }
 
 // reach returns the time range of the events that can change the result.
-func (x *exec) reach() scan.Times {
-	t := x.reachOf(x.from, x.to)
-	if x.q.Comparison != nil {
-		other := x.reachOf(x.q.ComparedTimes(x.now))
-		t = scan.Times{From: min(t.From, other.From), To: max(t.To, other.To)}
-	}
-	return t
-}
-
-// reachOf is reach for a query of the time range [from, to).
-func (x *exec) reachOf(from, to int64) scan.Times {
-	t := scan.Times{From: from, To: to}
-	switch q := x.q; q.Kind {
-	case parser.KindTrend:
-		if longest := q.Trend.LongestWindow(); longest > 0 {
-			t.From -= longest + parser.Day // a change of the clock can make a day longer
-		}
-	case parser.KindFunnel:
-		t.To += q.Funnel.Within + 1
-	case parser.KindExperiment:
-		t.From -= q.Experiment.Cuped
-		t.To += q.Experiment.Within + 1
-		if q.Experiment.Within == 0 {
-			t.To = math.MaxInt64
-		}
-	case parser.KindAttribution:
-		t.From -= q.Attribution.Lookback
-	case parser.KindSessions:
-		// A session that begins in the range may go on for any time.
-		t = scan.Times{From: t.From - q.Sessions.Gap, To: math.MaxInt64}
-		if q.Sessions.Max > 0 {
-			t.From = math.MinInt64
-		}
-	case parser.KindPaths:
-		t = scan.Times{From: t.From - q.Paths.Gap, To: math.MaxInt64}
-	case parser.KindRetention:
-		t.From = q.Every.Start(t.From, x.loc)
-		if q.Retention.First {
-			t.From = math.MinInt64
-		}
-		for range q.Retention.Periods + 1 {
-			t.To = q.Every.Next(t.To, x.loc)
-		}
-	case parser.KindLifecycle:
-		t.From = math.MinInt64
-	}
+func (x *exec) reach() (t scan.Times) {
+	t.From, t.To = x.q.Reach(x.now)
 	return t
 }
 
@@ -311,23 +266,21 @@ func (x *exec) blocksIn(times scan.Times) (blocks int64) {
 //
 // Rows in memory have no stable name. If there are any in reach, or if the query depends on names, traits or
 // cohorts, the key has the log index instead.
-func (x *exec) cacheKey() string {
+func (x *exec) cacheKey(depends parser.Dependencies) string {
 	text := x.q.Resolved(x.now)
 	if x.least > 0 {
 		text += fmt.Sprintf("\nat least %d persons", x.least)
 	}
-	hasCohort := strings.Contains(text, "user in ") || strings.Contains(text, "user not in ")
-	if hasCohort { // its time range moves
+	if depends&parser.OnCohorts != 0 { // its time range moves
 		text += x.now.Format("\n2006-01-02T15:04")
 	}
-	all := x.q.Kind == parser.KindUsers || x.q.User != "" || hasCohort || strings.Contains(text, "user.") ||
-		strings.Contains(text, "initial(") || strings.Contains(text, "latest(")
+	all := depends&(parser.OnNames|parser.OnTraits|parser.OnCohorts|parser.OnPersonValues) != 0
 	key := fmt.Appendf(nil, "%s\n%s %d", text, x.view.Fingerprint(), x.currentPeriod())
 	if x.q.Kind == parser.KindFunnel {
 		key = fmt.Appendf(key, " %d", x.view.DataThrough)
 	}
 	reach := x.reach()
-	if strings.Contains(text, "first time") { // any earlier event can be the first
+	if depends&parser.OnFirstTime != 0 { // any earlier event can be the first
 		reach.From = math.MinInt64
 	}
 	for _, r := range x.view.Segments {

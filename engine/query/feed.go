@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"time"
 
@@ -101,15 +100,9 @@ func (e *Engine) LatestPosition() (Position, error) {
 	return Position{Received: min(view.LastReceived, e.now().UnixMicro()), Index: view.AppliedIndex}, nil
 }
 
-var (
-	quotedText   = regexp.MustCompile(`"(\\.|[^"\\])*"`)
-	needsHistory = regexp.MustCompile(`\b(user (not )?in|initial\(|latest\()`)
-)
-
 // CheckFeed returns an error if a query cannot be the filter of a feed, because it depends on other events.
 func CheckFeed(q *parser.Query) error {
-	text := quotedText.ReplaceAllString(q.Resolved(time.Time{}), `""`)
-	if found := needsHistory.FindString(text); found != "" {
+	if q.Dependencies()&(parser.OnCohorts|parser.OnPersonValues) != 0 {
 		return failf("bad_feed", "new events cannot be filtered by cohorts, initial() or latest(), which depend on all "+
 			"events of a person; use properties or traits, such as user.plan")
 	}

@@ -2,7 +2,6 @@ package query
 
 import (
 	"fmt"
-	"strings"
 	"weak"
 
 	"spoor/engine/query/aggregate"
@@ -28,18 +27,13 @@ type partialCells struct {
 	cells  *cells
 }
 
-// keepPartials lets the query use and keep partial results, if the rows of a segment alone decide on them: what is known
-// of people changes.
-func (x *exec) keepPartials() {
-	q := *x.q
-	q.Range = parser.Range{Last: parser.Day}
-	text := q.String()
-	dependsOnPeople := q.Counting != nil || q.User != ""
-	for _, word := range []string{"user", "anonymousId", "initial(", "latest(", "first time"} {
-		dependsOnPeople = dependsOnPeople || strings.Contains(text, word)
-	}
-	if q.Kind == parser.KindTrend && !dependsOnPeople {
-		x.partial = text + "\n" + x.view.DeletionFingerprint()
+// keepPartials lets the query use and keep the values of ranges of rows, if the rows alone decide on them: what is known of
+// persons changes.
+func (x *exec) keepPartials(depends parser.Dependencies) {
+	if x.q.Kind == parser.KindTrend && depends == 0 {
+		q := *x.q
+		q.Range = parser.Range{Last: parser.Day}
+		x.partial = q.String() + "\n" + x.view.DeletionFingerprint()
 	}
 }
 

@@ -218,8 +218,9 @@ func (e *Engine) runOn(ctx context.Context, view *engine.View, q *parser.Query, 
 	if err != nil {
 		return nil, err
 	}
+	depends := q.Dependencies()
 	if opt.Partials || !opt.NoCache {
-		x.keepPartials()
+		x.keepPartials(depends)
 	}
 	if !opt.Partials {
 		x.minKept = segment.BlockRows
@@ -232,7 +233,7 @@ func (e *Engine) runOn(ctx context.Context, view *engine.View, q *parser.Query, 
 	key := ""
 	keep := !opt.NoCache && q.Kind != parser.KindEvents // pages of events are large and cheap to read
 	if keep {
-		key = x.cacheKey()
+		key = x.cacheKey(depends)
 		if kept, ok := e.cache.Get(key); ok {
 			a := copyOf(kept)
 			c := a.common()
@@ -293,9 +294,9 @@ func (e *Engine) Explain(ctx context.Context, q *parser.Query) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	x.keepPartials()
+	x.keepPartials(q.Dependencies())
 	x.minKept = segment.BlockRows
-	_, isCached := e.cache.Get(x.cacheKey())
+	_, isCached := e.cache.Get(x.cacheKey(q.Dependencies()))
 	rec.Stage("plan", 0, 0)
 	x.rec = rec
 	defer e.begin(x, "")()

@@ -1,43 +1,134 @@
 package parser
 
-import "reflect"
+import (
+	"math"
+	"reflect"
+	"time"
+)
 
-// Uses calls field for every field of a query, and cohort for the name of every saved cohort, wherever they are: it goes through
-// all members of the syntax tree, so that a new clause cannot be left out.
-func Uses(q *Query, field func(*Field), cohort func(name string)) {
-	var visit func(v reflect.Value)
-	visit = func(v reflect.Value) {
-		switch v.Kind() {
-		case reflect.Pointer, reflect.Interface:
-			if !v.IsNil() {
-				visit(v.Elem())
-			}
-		case reflect.Slice, reflect.Array:
-			for i := range v.Len() {
-				visit(v.Index(i))
-			}
-		case reflect.Struct:
-			switch node := v.Interface().(type) {
-			case Query:
-				if node.User != "" {
-					f := NewField(ScopeUserID)
-					field(&f)
-				}
-			case Field:
-				if node.Path != "" {
-					field(&node)
-				}
-			case InCohort:
-				if node.Name != "" {
-					cohort(node.Name)
-				}
-			}
-			for i := range v.NumField() {
-				if v.Type().Field(i).IsExported() { // others belong to types of the standard library
-					visit(v.Field(i))
-				}
+// What a query depends on is read from its syntax tree, never from its text, in which a string such as "user.plan" looks like
+// a trait.
+
+// walk calls visit with a pointer to every struct in the syntax tree. It uses reflection, so that a new clause cannot be left out.
+func walk(v reflect.Value, visit func(node any)) {
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		walk(v.Elem(), visit)
+	case reflect.Slice, reflect.Array:
+		for i := range v.Len() {
+			walk(v.Index(i), visit)
+		}
+	case reflect.Struct:
+		visit(v.Addr().Interface())
+		for i := range v.NumField() {
+			if field := v.Field(i); field.CanInterface() { // others belong to types of the standard library
+				walk(field, visit)
 			}
 		}
 	}
-	visit(reflect.ValueOf(q))
+}
+
+// Uses calls field for every field of a query, and cohort for the name of every saved cohort, wherever they are.
+func Uses(q *Query, field func(*Field), cohort func(name string)) {
+	walk(reflect.ValueOf(q), func(node any) {
+		switch node := node.(type) {
+		case *Query:
+			if node.User != "" {
+				field(new(NewField(ScopeUserID)))
+			}
+		case *Field:
+			if node.Path != "" {
+				field(node)
+			}
+		case *InCohort:
+			if node.Name != "" {
+				cohort(node.Name)
+			}
+		}
+	})
+}
+
+// Dependencies is a set of what a result depends on besides the stored rows in its Reach.
+type Dependencies uint8
+
+// The dependencies.
+const (
+	OnIDs          Dependencies = 1 << iota // userId or anonymousId, which rows store as references
+	OnNames                                 // who a name belongs to: the `user` clause, or a list of users
+	OnTraits                                // user.plan
+	OnCohorts                               // user in ...
+	OnPersonValues                          // initial() and latest(), which read all events of a person
+	OnFirstTime                             // `first time`, which reads all earlier events
+)
+
+// Dependencies returns what the query and those nested in it depend on.
+func (q *Query) Dependencies() (d Dependencies) {
+	add := func(on Dependencies, applies bool) {
+		if applies {
+			d |= on
+		}
+	}
+	walk(reflect.ValueOf(q), func(node any) {
+		switch node := node.(type) {
+		case *Query:
+			add(OnNames, node.User != "" || node.Kind == KindUsers)
+		case *Field:
+			add(OnIDs, node.Scope == ScopeUserID || node.Scope == ScopeAnonymousID)
+			add(OnTraits, node.Scope == ScopeUser)
+			add(OnPersonValues, node.Person != EventValue)
+		case *InCohort:
+			d |= OnCohorts
+		case *EventSel:
+			add(OnFirstTime, node.First)
+		}
+	})
+	return d
+}
+
+// Reach returns the time range of the events that can change the result at a time, apart from its Dependencies.
+func (q *Query) Reach(now time.Time) (from, to int64) {
+	from, to = q.reach(q.Times(now))
+	if q.Comparison != nil {
+		otherFrom, otherTo := q.reach(q.ComparedTimes(now))
+		return min(from, otherFrom), max(to, otherTo)
+	}
+	return from, to
+}
+
+func (q *Query) reach(from, to int64) (int64, int64) {
+	switch q.Kind {
+	case KindTrend:
+		if longest := q.Trend.LongestWindow(); longest > 0 {
+			from -= longest + Day // a change of the clock can make a day longer
+		}
+	case KindFunnel:
+		to += q.Funnel.Within + 1
+	case KindExperiment:
+		from -= q.Experiment.Cuped
+		to += q.Experiment.Within + 1
+		if q.Experiment.Within == 0 {
+			to = math.MaxInt64
+		}
+	case KindAttribution:
+		from -= q.Attribution.Lookback
+	case KindSessions:
+		// A session that begins in the range may go on for any time.
+		from, to = from-q.Sessions.Gap, math.MaxInt64
+		if q.Sessions.Max > 0 {
+			from = math.MinInt64
+		}
+	case KindPaths:
+		from, to = from-q.Paths.Gap, math.MaxInt64
+	case KindRetention:
+		from = q.Every.Start(from, q.Location())
+		if q.Retention.First {
+			from = math.MinInt64
+		}
+		for range q.Retention.Periods + 1 {
+			to = q.Every.Next(to, q.Location())
+		}
+	case KindLifecycle:
+		from = math.MinInt64
+	}
+	return from, to
 }

@@ -27,3 +27,21 @@ func TestUsesFindsEveryField(t *testing.T) {
 		require.Equal(t, want, slices.Compact(found), text)
 	}
 }
+
+func TestDependenciesComeFromTheSyntaxTree(t *testing.T) {
+	for text, want := range map[string]parser.Dependencies{
+		`trend users of user_signed_up where page = "user.plan initial( first time user in "`: 0,
+		`trend count of a by userId`:                           parser.OnIDs,
+		`events of a user "ann"`:                               parser.OnNames,
+		`funnel a -> b[user.plan = "pro"]`:                     parser.OnTraits,
+		`funnel a -> b counting user.company`:                  parser.OnTraits,
+		`top latest(plan) of a`:                                parser.OnPersonValues,
+		`retention a first time -> b`:                          parser.OnFirstTime,
+		`trend count of a where not (user in cohort "buyers")`: parser.OnCohorts,
+		`sessions where user in (users of a[user.age > 9])`:    parser.OnCohorts | parser.OnNames | parser.OnTraits,
+	} {
+		q, err := parser.Parse(text)
+		require.NoError(t, err, text)
+		require.Equal(t, want, q.Dependencies(), text)
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -243,7 +242,7 @@ func (c *composer) trend(result *query.TrendResult) *section {
 	s := &section{}
 	if len(result.Series[0].Points) > 1 {
 		s.chart = c.trendChart(result)
-	} else if len(result.By) > 0 {
+	} else if len(result.By) > 0 && !c.query.HasOrderedGroups() {
 		sortByTotal(result)
 	}
 	first := &result.Series[0]
@@ -284,14 +283,8 @@ func (c *composer) trend(result *query.TrendResult) *section {
 	return s
 }
 
-// hasOrder matches groups with an order of their own.
-var hasOrder = regexp.MustCompile(`^(hour|weekday|day|month|days_since|bucket)\(`)
-
 // sortByTotal puts the largest value of each measure first. The engine sorts groups by their number of events.
 func sortByTotal(result *query.TrendResult) {
-	if !slices.ContainsFunc(result.By, func(field string) bool { return !hasOrder.MatchString(field) }) {
-		return
-	}
 	measures := map[string]int{}
 	for _, s := range result.Series {
 		if _, known := measures[s.Measure+s.Event]; !known {

@@ -1,9 +1,6 @@
 package render
 
-import (
-	"encoding/json"
-	"strings"
-)
+import "encoding/json"
 
 type variantFigures struct {
 	Name         value     `json:"name"`
@@ -32,7 +29,7 @@ type goalFigures struct {
 func experimentSheets(answer []byte) ([]sheet, error) {
 	var e struct {
 		goalFigures
-		Query      string        `json:"query"`
+		Query      resolved      `json:"query"`
 		Goals      []goalFigures `json:"goals"`
 		Guardrails []goalFigures `json:"guardrails"`
 		SRM        number        `json:"srm_p_value"`
@@ -59,7 +56,7 @@ func experimentSheets(answer []byte) ([]sheet, error) {
 		sheets = append(sheets, e.Guardrails[i].sheet())
 	}
 	distribution := "p-value of an even distribution"
-	if strings.Contains(e.Query, " split ") {
+	if e.Query.Experiment != nil && len(e.Query.Experiment.Split) > 0 {
 		distribution = "p-value of the distribution in `split`"
 	}
 	checks := sheet{columns: onlyIn(Table, append(left("check"), right("result")...))}

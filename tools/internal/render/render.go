@@ -6,8 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"regexp"
 	"time"
+
+	"spoor/engine/query/parser"
 )
 
 // Format is an output format.
@@ -32,7 +33,7 @@ const defaultWidth = 100
 // envelope holds the fields that every result has.
 type envelope struct {
 	Kind     string    `json:"kind"`
-	Query    string    `json:"query"`
+	Query    resolved  `json:"query"`
 	Warnings []warning `json:"warnings"`
 	Next     string    `json:"next"`
 	Stats    *struct {
@@ -141,20 +142,25 @@ func Answer(out, notes io.Writer, answer json.RawMessage, o Options) error {
 	return err
 }
 
-// rangeStart finds the start of the time range in the text of a query with all defaults filled in.
-var rangeStart = regexp.MustCompile(` from (\d{4}-\d\d-\d\dT\S+) to `)
+// resolved is the query of a result, with all defaults filled in. It is empty for SQL, and if a newer server wrote what this
+// version cannot parse.
+type resolved struct{ parser.Query }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (r *resolved) UnmarshalText(text []byte) error {
+	if q, err := parser.Parse(string(text)); err == nil {
+		r.Query = *q
+	}
+	return nil
+}
 
 // rangeHint returns a suggestion if all events are older than the time range of the query, as after an
 // import of old data: the default range is the last 30 days.
 func (e *envelope) rangeHint() string {
-	found := rangeStart.FindStringSubmatch(e.Query)
-	if found == nil || e.AsOf == nil {
+	if e.Query.Kind == 0 || e.AsOf == nil {
 		return ""
 	}
-	start, err := time.Parse(time.RFC3339Nano, found[1])
-	if err != nil {
-		return ""
-	}
+	start := time.UnixMicro(e.Query.Range.From.Micros)
 	newest, err := time.Parse(time.RFC3339Nano, e.AsOf.DataThrough)
 	if err != nil || !newest.Before(start) {
 		return ""

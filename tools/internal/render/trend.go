@@ -3,7 +3,6 @@ package render
 import (
 	"encoding/json"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,7 +10,7 @@ import (
 )
 
 type trendAnswer struct {
-	Query  string        `json:"query"`
+	Query  resolved      `json:"query"`
 	By     []string      `json:"by"`
 	Series []trendSeries `json:"series"`
 	// Previous is the range that the query compares with.
@@ -37,9 +36,6 @@ type trendSeries struct {
 	Change        number `json:"change"`
 }
 
-// hasPeriods finds `every` in the text of a query with all defaults filled in.
-var hasPeriods = regexp.MustCompile(` every \S+ from \d{4}-`)
-
 // maxColumns is the maximum number of series in columns. More series get a line each.
 const maxColumns = 6
 
@@ -61,7 +57,7 @@ func trendSheets(answer []byte) ([]sheet, error) {
 	switch {
 	case t.Previous != nil && n == 1:
 		picture = t.compared()
-	case t.Previous == nil && n > 0 && len(t.By) == 0 && len(t.Series[0].Points) == 1 && !hasPeriods.MatchString(t.Query):
+	case t.Previous == nil && n > 0 && len(t.By) == 0 && len(t.Series[0].Points) == 1 && t.Query.Every.IsZero():
 		picture = t.values()
 	case t.Previous == nil && n > 0 && len(t.By) > 0 && len(t.Series[0].Points) == 1 && t.aligned():
 		picture = t.byGroup(fields)
