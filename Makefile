@@ -214,7 +214,7 @@ reliability: ## Run the long durability tests, about an hour; some need root
 	@SOAK=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -timeout 6h -v -run 'Kill|Rolling|Cluster|FullDisk|512|Damage|Backup|Tiny|PowerCut|Failure|Failed|RandomOperations|Partition|DiskThatHangs|LogTook|LosePower|AtRandom|Histories|VirtualTime' ./tools/spoor/reliability ./cluster/datadir ./cluster ./engine | grep -aE '^(---|ok|FAIL|panic)|_test.go'
 	@CGO_ENABLED=0 $(GO) test -count=1 -timeout 6h ./cluster/logstore -images 20000
 
-# Options of the trials, such as: make trials TRIALS='-seed 17 -stories 1 -v'
+# Options of the trials, such as: make trials TRIALS='-seed 17 -scenarios 1 -v'
 TRIALS ?= -time 10m -from 61de3dd2
 
 trials: ## Run clusters of real servers through crashes, bad disks, broken networks and upgrades; needs Linux, root and iproute2

@@ -24,7 +24,7 @@ const clockVariable = "SPOOR_TRIALS_CLOCK"
 // build compiles the source of spoor in a directory. Its time.Now follows a clock that the trials can set. Nothing else is
 // different: the compiler gets a changed copy of the package time.
 func build(source, binary string) error {
-	if _, err := os.Stat(binary); err == nil { // somebody repeats a story
+	if _, err := os.Stat(binary); err == nil { // somebody repeats a scenario
 		return nil
 	}
 	out, err := command(source, "go", "env", "GOROOT")

@@ -4,7 +4,7 @@
 // networks, and operators. Meanwhile, clients write down everything that the servers confirm. At the end, all of it must hold
 // on each machine: no event is lost or stored twice, nobody who was deleted is back, and settings are those that were saved last.
 //
-// Each story follows from a seed. Needs Linux, root and iproute2. See docs/internals/testing.md.
+// Each scenario is derived from a seed. Needs Linux, root and iproute2. See docs/internals/testing.md.
 package main
 
 import (
@@ -35,7 +35,7 @@ func main() {
 type options struct {
 	seed                        uint64
 	length                      time.Duration
-	stories, steps              int
+	scenarios, steps            int
 	nodes, clients, days, sizes int
 	only, source, from, charts  string
 	keep, built, with           string
@@ -47,20 +47,20 @@ type options struct {
 }
 
 func readOptions(steps string) (o options, err error) {
-	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix()), "first `story`; the next one has the next number")
-	flag.DurationVar(&o.length, "time", 10*time.Minute, "begin no more stories after this time")
-	flag.IntVar(&o.stories, "stories", 0, "end after this many stories")
+	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix()), "`seed` of the first scenario; the next one has the next number")
+	flag.DurationVar(&o.length, "time", 10*time.Minute, "begin no more scenarios after this time")
+	flag.IntVar(&o.scenarios, "scenarios", 0, "end after this many scenarios")
 	flag.StringVar(&o.only, "only", "", "only these steps, such as disk,crash. There are: "+steps+". With -sizes or -damage, only those whose name contains this")
-	flag.IntVar(&o.steps, "steps", 8, "steps of each story")
+	flag.IntVar(&o.steps, "steps", 8, "steps of each scenario")
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the cluster")
 	flag.IntVar(&o.clients, "clients", 4, "clients that send events")
-	flag.StringVar(&o.with, "with", "", "more `clients` in stories: go and node send events through these SDKs, queries compares results with the oracle. By default all, or none with -only")
+	flag.StringVar(&o.with, "with", "", "more `clients` in scenarios: go and node send events through these SDKs, queries compares results with the oracle. By default all, or none with -only")
 	flag.StringVar(&o.source, "source", ".", "source `directory` of spoor")
-	flag.StringVar(&o.from, "from", "", "`commit` of an earlier version; every third story begins with it and upgrades")
-	flag.IntVar(&o.days, "days", 0, "live through this many days with one server, instead of stories with a cluster")
+	flag.StringVar(&o.from, "from", "", "`commit` of an earlier version; every third scenario begins with it and upgrades")
+	flag.IntVar(&o.days, "days", 0, "live through this many days with one server, instead of scenarios with a cluster")
 	flag.IntVar(&o.sizes, "sizes", 0, "load unusual amounts of everything into one server, with up to 10 times this `number` of events")
 	flag.StringVar(&o.charts, "charts", "", "`directory` for charts of what the servers needed, with -days or -soak")
-	flag.StringVar(&o.keep, "keep", "", "`directory` for binaries, and for the evidence of stories that fail; by default a temporary one")
+	flag.StringVar(&o.keep, "keep", "", "`directory` for binaries, and for the evidence of scenarios that fail; by default a temporary one")
 	flag.StringVar(&o.built, "binary", "", "use this `file` instead of building spoor; its clock cannot be set")
 	flag.IntVar(&o.kills, "kills", 0, "kill the nodes of one cluster this many times")
 	flag.DurationVar(&o.outage, "outage", 0, "take the object store away from one cluster for this time")
@@ -77,8 +77,8 @@ func readOptions(steps string) (o options, err error) {
 	if o.with == "" && o.only == "" {
 		o.with = strings.Join(moreClients, ",")
 	}
-	hasStories := o.sizes == 0 && o.gigabytes == 0 && o.days == 0 && !o.attack && !o.damage && o.fuzz == 0
-	if o.with == "" || !hasStories {
+	hasScenarios := o.sizes == 0 && o.gigabytes == 0 && o.days == 0 && !o.attack && !o.damage && o.fuzz == 0
+	if o.with == "" || !hasScenarios {
 		o.with = "none"
 	}
 	for _, name := range strings.Split(o.with, ",") {
@@ -162,7 +162,7 @@ func run() (err error) {
 	}
 	name, trial := t.single(ctx)
 	if trial == nil {
-		return t.tell(ctx)
+		return t.playAll(ctx)
 	}
 	w, err := t.world(name, t.clients)
 	if err != nil {
@@ -206,10 +206,10 @@ func possible() error {
 	return nil
 }
 
-// single returns the trial that the options choose instead of random stories, or nil.
+// single returns the trial that the options choose instead of random scenarios, or nil.
 func (t *trials) single(ctx context.Context) (name string, trial func(*world) error) {
 	r := rand.New(rand.NewPCG(t.seed, 0))
-	story := func(s step, rest time.Duration) (string, func(*world) error) {
+	scenario := func(s step, rest time.Duration) (string, func(*world) error) {
 		return s.name, func(w *world) error {
 			w.rest = rest
 			w.offloads = t.outage > 0 || t.soak > 0 && s3Server() != ""
@@ -234,16 +234,16 @@ func (t *trials) single(ctx context.Context) (name string, trial func(*world) er
 	case t.fuzz > 0:
 		return "fuzz", func(w *world) error { return fuzz(ctx, w, &t.options) }
 	case t.kills > 0:
-		return story(killOften(t.kills), 400*time.Millisecond)
+		return scenario(killOften(t.kills), 400*time.Millisecond)
 	case t.outage > 0:
-		return story(storeAway(t.outage), 5*time.Second)
+		return scenario(storeAway(t.outage), 5*time.Second)
 	case t.soak > 0:
-		return story(soak(t.soak, t.visits, t.charts), time.Second)
+		return scenario(soak(t.soak, t.visits, t.charts), time.Second)
 	}
 	return "", nil
 }
 
-// trials are what all stories have in common.
+// trials are what all scenarios have in common.
 type trials struct {
 	options
 	binary  string
@@ -287,20 +287,20 @@ func (t *trials) chosen() (chosen []step, err error) {
 	return chosen, nil
 }
 
-// tell lets stories happen until the time is over.
-func (t *trials) tell(ctx context.Context) error {
+// playAll plays scenarios until the time is over.
+func (t *trials) playAll(ctx context.Context) error {
 	chosen, err := t.chosen()
 	if err != nil {
 		return err
 	}
-	began, failed, told := time.Now(), 0, 0
-	for ; ctx.Err() == nil && (told == 0 || time.Since(began) < t.length) && (t.stories == 0 || told < t.stories); told++ {
-		story := t.seed + uint64(told)
-		w, err := t.world(fmt.Sprintf("story-%d", story), t.clients)
+	began, failed, played := time.Now(), 0, 0
+	for ; ctx.Err() == nil && (played == 0 || time.Since(began) < t.length) && (t.scenarios == 0 || played < t.scenarios); played++ {
+		scenario := t.seed + uint64(played)
+		w, err := t.world(fmt.Sprintf("scenario-%d", scenario), t.clients)
 		if err != nil {
 			return err
 		}
-		r := rand.New(rand.NewPCG(story, 0))
+		r := rand.New(rand.NewPCG(scenario, 0))
 		plot := make([]step, t.steps)
 		for i := range plot {
 			plot[i] = chosen[r.IntN(len(chosen))]
@@ -308,14 +308,14 @@ func (t *trials) tell(ctx context.Context) error {
 				plot[i] = both(plot[i], chosen[r.IntN(len(chosen))])
 			}
 		}
-		if t.old != "" && story%3 == 0 {
+		if t.old != "" && scenario%3 == 0 {
 			w.old = t.old
 			w.study = nil // an earlier version lacks parts of the language
 			half := len(plot) / 2
 			plot = slices.Concat(earlier(plot[:half]), []step{{"upgrade", upgrade}}, plot[half:])
 		}
 		w.plainDisks = !happens(plot, "disk")
-		w.offloads = w.old == "" && (happens(plot, "store-away") || story%2 == 0 && t.only == "" && s3Server() != "")
+		w.offloads = w.old == "" && (happens(plot, "store-away") || scenario%2 == 0 && t.only == "" && s3Server() != "")
 		at := time.Now()
 		result, err := w.play(ctx, r, plot, t.nodes)
 		err = errors.Join(err, w.close())
@@ -324,16 +324,16 @@ func (t *trials) tell(ctx context.Context) error {
 			return errors.New("interrupted")
 		case err != nil:
 			failed++
-			fmt.Printf("story %d FAILED after %s: %v\n  steps: %s\n  logs and data: %s\n", story, took, err, strings.Join(result.steps, "; "), w.dir)
+			fmt.Printf("scenario %d FAILED after %s: %v\n  steps: %s\n  logs and data: %s\n", scenario, took, err, strings.Join(result.steps, "; "), w.dir)
 		default:
-			fmt.Printf("story %d: %s. %s\n", story, took, result)
+			fmt.Printf("scenario %d: %s. %s\n", scenario, took, result)
 			remove(w.dir)
 		}
 	}
 	if failed > 0 {
-		return fmt.Errorf("%d of %d stories failed", failed, told)
+		return fmt.Errorf("%d of %d scenarios failed", failed, played)
 	}
-	fmt.Printf("%d stories passed\n", told)
+	fmt.Printf("%d scenarios passed\n", played)
 	return nil
 }
 

@@ -153,7 +153,7 @@ func restoreCluster(ctx context.Context, w *world, r *rand.Rand) (text string, e
 	if err != nil {
 		return text, err
 	}
-	const first = 201 // above the machines of any story
+	const first = 201 // above the machines of any scenario
 	other := &world{dir: filepath.Join(w.dir, "restored"), binary: w.binary, network: w.network, plainDisks: true, first: first, numbers: first - 1}
 	remove(other.dir)
 	defer func() {

@@ -216,7 +216,7 @@ func (s *objectStore) archiveIsNewerThan(ctx context.Context, at time.Time) erro
 func storeAway(length time.Duration) step {
 	return step{"store-away", func(ctx context.Context, w *world, r *rand.Rand) (string, error) {
 		if !w.offloads {
-			return "no object store in this story", nil
+			return "no object store in this scenario", nil
 		}
 		text := fmt.Sprintf("object store away for %s", length)
 		release, err := w.alone(ctx)

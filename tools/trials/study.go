@@ -40,7 +40,7 @@ func (b buyer) user() string { return fmt.Sprintf("buyer-%d", b.number) }
 const (
 	studyDays   = 8
 	studyBuyers = 60
-	// maxStudyEvents keeps the oracle fast in a story of hours.
+	// maxStudyEvents keeps the oracle fast in a scenario of hours.
 	maxStudyEvents = 20_000
 )
 

@@ -21,11 +21,11 @@ import (
 
 const adminKey = "an-admin-key-of-the-trials"
 
-// A world is a cluster with its clients, in which one story takes place.
+// A world is a cluster with its clients, in which one scenario takes place.
 type world struct {
 	dir     string
 	binary  string
-	old     string // binary of an earlier version, on which the story begins; "" if it doesn't
+	old     string // binary of an earlier version, on which the scenario begins; "" if it doesn't
 	network *network
 	ledgers []*ledger
 	flags   atomic.Bool // the experiment exists
@@ -204,7 +204,7 @@ func (w *world) settled(ctx context.Context) error {
 	return nil
 }
 
-// A result is what a story has come to.
+// A result is what a scenario has come to.
 type result struct {
 	steps                            []string
 	events, left, settings, variants int
@@ -240,7 +240,7 @@ func (w *world) found(ctx context.Context, nodes int) (err error) {
 
 // play starts a cluster and its clients, lets the steps happen, and checks every promise on every machine.
 func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int) (result result, err error) {
-	// Deleted data leaves files and logs while the story lasts, so nodes that were away need a state transfer.
+	// Deleted data leaves files and logs while the scenario lasts, so nodes that were away need a state transfer.
 	w.more = append(w.more, "--erase-within", max(300*w.rest, time.Minute).String())
 	if err := w.found(ctx, nodes); err != nil {
 		return result, err
