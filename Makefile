@@ -13,16 +13,11 @@ LISTEN ?= 127.0.0.1:7480
 DATA   ?= ./data
 EVENTS ?= 100000
 
-# Tests: packages at a time, limit of one package (one that hangs shows where), and -race where a C compiler is.
-P           ?= 2
+# Tests: packages at a time (many tests wait), and the limit of one package (one that hangs shows where). make lint runs go vet.
+P           ?= 3
 TESTTIMEOUT ?= 15m
 TESTFLAGS   ?=
-RACE        ?= $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race)
-PLAINTEST    = $(GO) test -p $(P) -timeout $(TESTTIMEOUT) $(TESTFLAGS)
-TEST         = $(if $(RACE),CGO_ENABLED=1) $(PLAINTEST) $(RACE)
-# Tested without -race, which takes them several times as long: what runs at the same time there is tested in the packages below.
-# engine/query runs twice: with -race on a few random stores, without it on all of them.
-NORACE       = ^spoor/(tools|bench)(/|$$)|^spoor/engine/query/(oracle|parser|sql)(/|$$)|^spoor/cluster/datadir$$|^spoor/server/archive(/parquet)?$$|^spoor/internal/(archtest|workload)$$
+TEST         = $(GO) test -vet=off -p $(P) -timeout $(TESTTIMEOUT) $(TESTFLAGS)
 
 FUZZTIME ?= 10s
 SOAKTIME ?= 3600
@@ -39,15 +34,20 @@ VERSION := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev
 COMMIT  := $(shell git rev-parse --short=12 HEAD 2>/dev/null)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
-.PHONY: help build install run demo cluster scale-demo test test-engine test-server sdk sdk-go sdk-js clients web test-web test-firefox screenshots s3 kafka duckdb engines trino lint docs fuzz bench profile bench-peers plots golden reliability trials trials-quick trials-long year sizes soak release test-release module fmt clean FORCE
+.PHONY: help build install run demo cluster scale-demo test test-integration test-faults test-race test-chaos test-soak sdk sdk-go sdk-js clients web test-web test-firefox screenshots s3 kafka duckdb engines trino lint docs fuzz bench profile bench-peers plots golden release test-release module fmt clean FORCE
 
 # These compile with the flags of bin/spoor, so that they find its packages in Go's cache.
-test-engine test-server sdk-go clients lint docs trials trials-quick trials-long sizes year: export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
-test-engine test-server sdk-go clients lint docs trials trials-quick trials-long sizes year: export CGO_ENABLED = 0
+CHECKS := test test-integration test-faults test-race test-chaos test-soak sdk-go clients lint docs s3
+$(CHECKS): export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
+$(CHECKS): export CGO_ENABLED = 0
+# Property tests choose a new seed unless they get one.
+export RAPID_SEED ?= 1
+# The tests in tools/spoor/reliability start this binary instead of building their own.
+test test-integration test-faults test-soak: export SPOOR_BINARY = $(CURDIR)/bin/spoor
 
 help: ## Show this list
 	@echo "Usage: make TARGET. Targets:"
-	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | while IFS=$$'\t' read -r name text; do printf '  %-12s %s\n' "$$name" "$$text"; done
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | while IFS=$$'\t' read -r name text; do printf '  %-17s %s\n' "$$name" "$$text"; done
 	@echo "Variables: LISTEN=$(LISTEN) DATA=$(DATA) EVENTS=$(EVENTS) FUZZTIME=$(FUZZTIME) SOAKTIME=$(SOAKTIME) (seconds) BENCH=$(BENCH)"
 
 build: bin/spoor ## Build bin/spoor
@@ -76,7 +76,7 @@ install: ## Install spoor, its man pages and shell completion below PREFIX
 run: build ## Build and start a server with the data directory DATA
 	@exec bin/spoor serve --data '$(DATA)' --listen '$(LISTEN)'
 
-demo: build ## Start a temporary server, load EVENTS sample events and show a funnel
+demo: build ## Start a temporary server, load EVENTS sample events, and show a funnel and the dashboard's URL
 	@dir=$$(mktemp -d); \
 	bin/spoor serve --data "$$dir/data" --listen '$(LISTEN)' >"$$dir/log" 2>&1 & pid=$$!; \
 	finish() { kill "$$pid" 2>/dev/null || true; wait "$$pid" 2>/dev/null || true; rm -rf "$$dir"; }; \
@@ -84,7 +84,10 @@ demo: build ## Start a temporary server, load EVENTS sample events and show a fu
 	if ! bin/spoor demo --server 'http://$(LISTEN)' --events $(EVENTS) --wait 10s || ! kill -0 "$$pid" 2>/dev/null; then \
 	  echo 'The demo failed; the server said:' >&2; tail -n 20 "$$dir/log" >&2; exit 1; \
 	fi; \
-	if [ -t 0 ]; then echo; echo 'The server keeps running at http://$(LISTEN), with new events. Press Ctrl-C to stop it and delete its data.'; bin/spoor demo --server 'http://$(LISTEN)' --live >/dev/null; fi
+	echo; echo 'Dashboard: http://$(LISTEN)'; \
+	if [ ! -t 0 ]; then echo 'There is no terminal, so the server stops now. "make run" starts one that stays.'; exit; fi; \
+	echo 'The server keeps running, with new events. Press Ctrl-C to stop it and delete its data.'; \
+	bin/spoor demo --server 'http://$(LISTEN)' --live >/dev/null
 
 cluster: build ## Start a local cluster of three nodes with sample data
 	@EVENTS=$$(( $(EVENTS) / 5 )) deploy/local-cluster.sh
@@ -94,32 +97,65 @@ scale-demo: build kafka s3 ## Run collectors, Kafka, a server, object storage, D
 	$(INSTALLENGINES) || { echo 'pip could not install DuckDB and ClickHouse; the lines above say why.' >&2; exit 1; }; \
 	KAFKADIR='$(KAFKADIR)' S3DIR='$(S3DIR)' ENGINES='$(ENGINES)' EVENTS=$(EVENTS) deploy/scale-demo.sh
 
-test: ## Run all tests, with the race detector if there is a C compiler
-	@$(MAKE) --no-print-directory -j1 test-engine test-server sdk-go
+# The name of a test says which suite it belongs to: TestIntegration_…, TestFault_…, or else make test.
+OTHERSUITES := ^Test(Integration|Fault)_
 
-# $(call testpackages,LIST,SLOW) tests the packages that the command LIST prints. Without -race, SLOW goes first.
-# With -count=1 where tests build the server themselves: Go's cache of results does not know that they depend on its code.
-define testpackages
-@$(if $(RACE),,echo 'No C compiler found: testing without the race detector.';) \
-$(TEST) $$($(1) | grep -vE '$(NORACE)'); \
-$(PLAINTEST) -count=1 $(2) $$($(1) | grep -E '$(NORACE)')
-endef
+# $(call suite,PREFIX) runs a suite. It names only the packages that have such tests, because linking the others takes minutes.
+suite = $(TEST) -count=1 -run '^$(1)' $$($(GO) list -f '{{.Dir}}' ./... | while read -r dir; do if grep -qs '^func $(1)' "$$dir"/*_test.go; then echo "$$dir"; fi; done)
 
-ENGINE = ^spoor/(engine|index|segment)(/|$$)
+test: ## Run the tests that need nothing but Go
+	@$(TEST) -skip '$(OTHERSUITES)' ./...
+	@$(MAKE) --no-print-directory sdk-go
 
-test-engine: ## Test storage, indexes and queries
-	$(call testpackages,$(GO) list ./... | grep -E '$(ENGINE)',$(if $(RACE),./engine/query))
+test-integration: build s3 kafka duckdb sdk/js/node_modules/.package-lock.json ## Test with real S3, Kafka, DuckDB and TypeScript, which it installs; needs Java 17, Maven, Python and Node 20
+	@$(call suite,TestIntegration_)
 
-test-server: ## Test the cluster, the server and the tools
-	$(call testpackages,$(GO) list ./... | grep -vE '$(ENGINE)',./tools/spoor/reliability)
+test-faults: build ## Test with power failures, failing disks, partitions and killed servers; as root, also a full disk and little memory
+	@$(call suite,TestFault_)
+	@.ci/seeded replay test
+
+# The packages in which goroutines share memory. The others only take longer.
+RACE ?= $(shell $(GO) list ./... | grep -vE '^spoor/(tools|bench)(/|$$)|^spoor/engine/query/(oracle|parser|sql)(/|$$)|^spoor/cluster/datadir$$|^spoor/server/archive(/parquet|/lakehouse)?$$|^spoor/internal/(archtest|workload)$$')
+RACESKIP ?= ^TestIntegration_
+
+test-race: ## Test the packages RACE with the race detector; needs a C compiler
+	@CGO_ENABLED=1 $(TEST) -race -skip '$(RACESKIP)' $(RACE)
+	@cd sdk/go; CGO_ENABLED=1 $(TEST) -race -count=1 ./...
+
+# Options of tools/trials instead of the scenarios in .ci/seeds, such as: make test-chaos TRIALS='-seed 17 -scenarios 1 -v'
+TRIALS ?=
+
+test-chaos: build s3 ## Run clusters of real servers through crashes, bad disks and broken networks; needs Linux, root and iproute2
+	@$(if $(TRIALS),$(GO) run ./tools/trials $(TRIALS),.ci/seeded replay scenario)
+
+# The parts of make test-soak, such as: make test-soak SOAK_PARTS=year
+SOAK_PARTS ?= random scenarios durability endurance year sizes
+
+# Runs a command again and again for SOAKTIME seconds.
+repeat = end=$$((SECONDS + $(SOAKTIME))); while [ "$$SECONDS" -lt "$$end" ]; do $(1); done
+
+soak-random     = $(call repeat,SPOOR_ORACLE_WORLDS=100 .ci/seeded test -p $(P) -timeout 1h -shuffle=on ./...)
+soak-scenarios  = $(call repeat,.ci/seeded scenario -from 61de3dd2; .ci/seeded scenario -binary bin/spoor)
+soak-durability = SOAK=1 .ci/seeded test -p 1 -timeout 6h -run 'Fault_|Kill|Rolling|Cluster|Damage|Backup|PowerCut|Failure|Failed|RandomOperations|AtRandom' \
+  ./tools/spoor/reliability ./cluster/datadir ./cluster ./engine; $(GO) test -count=1 -timeout 6h ./cluster/logstore -images 20000
+soak-endurance  = for trial in -attack -damage '-kills 500' '-gigabytes 30' '-fuzz 1h' '-outage 1h' '-soak 1h -charts docs/images'; do \
+  $(GO) run ./tools/trials -binary bin/spoor $$trial; done
+soak-year       = $(GO) run ./tools/trials -days 420 -charts docs/images
+soak-sizes      = $(GO) run ./tools/trials -sizes 1000000
+
+test-soak: build s3 ## Run the long tests SOAK_PARTS with new seeds, and add seeds that fail to .ci/seeds; about eight hours, as root
+	@$(foreach part,$(SOAK_PARTS),echo '== $(part)'; $(or $(soak-$(part)),$(error SOAK_PARTS: there is no part "$(part)"));)
 
 sdk-go: ## Test the Go SDK against the server
 	@cd sdk/go; $(GO) vet ./...; $(TEST) -count=1 ./...; cd ../../examples/go; $(GO) vet ./...; $(TEST) ./...
 
 sdk: sdk-go sdk-js ## Build and test all SDKs
 
-sdk-js: build ## Build the JavaScript SDK and test it in Node and Chromium; needs Node 20
-	@cd sdk/js; npm ci --no-audit --no-fund --ignore-scripts --prefer-offline --loglevel=error; SPOOR_BINARY='$(CURDIR)/bin/spoor' npm run --silent check
+sdk/js/node_modules/.package-lock.json: sdk/js/package.json sdk/js/package-lock.json
+	@cd sdk/js; npm ci --no-audit --no-fund --ignore-scripts --prefer-offline --loglevel=error; touch node_modules/.package-lock.json
+
+sdk-js: build sdk/js/node_modules/.package-lock.json ## Build the JavaScript SDK and test it in Node and Chromium; needs Node 20
+	@cd sdk/js; SPOOR_BINARY='$(CURDIR)/bin/spoor' npm run --silent check
 
 # Where the clients are installed, for the next time too.
 CLIENTS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/spoor-clients
@@ -132,13 +168,13 @@ clients: ## Test published SDKs of other products against the server
 VERSITYGW := github.com/versity/versitygw/cmd/versitygw@v1.8.0
 S3DIR     ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/spoor-s3
 
-s3: ## Install the S3 server for the archive tests; without it they are skipped
+s3: ## Install the S3 server for the archive tests
 	@[ -x '$(S3DIR)/versitygw' ] || GOBIN='$(S3DIR)' $(GO) install $(VERSITYGW)
 
 # Where Kafka is installed for the tests of collectors, for the next time too; they look there. Download: 43 MB.
 KAFKADIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/spoor-kafka
 
-kafka: ## Install Kafka for the tests of collectors, which are skipped without it; needs Java 17 and Maven
+kafka: ## Install Kafka for the tests of collectors; needs Java 17 and Maven
 	@[ -d '$(KAFKADIR)' ] && exit; \
 	for program in java mvn; do command -v $$program >/dev/null || { echo "No $$program found. Install Java 17 and Maven, such as: apt install openjdk-17-jre-headless maven" >&2; exit 1; }; done; \
 	echo 'Installing Kafka in $(KAFKADIR)'; rm -rf '$(KAFKADIR).part'; \
@@ -152,7 +188,7 @@ PIP     := python3 -m pip install --quiet --disable-pip-version-check --target '
 # Used by the demonstration of a large set-up, too.
 INSTALLENGINES = [ -d '$(ENGINES)/chdb' ] || $(PIP) duckdb==2.0.1 chdb==4.4.0
 
-duckdb: ## Install DuckDB for the tests of queries on the archive; without it they are skipped
+duckdb: ## Install DuckDB for the tests of queries on the archive
 	@[ -d '$(ENGINES)/sqlglot' ] || $(PIP) duckdb==2.0.1 sqlglot==30.41.0
 
 engines: duckdb ## Compare DuckDB, ClickHouse, Spark and dbt over an archive of EVENTS events with Spoor; takes minutes
@@ -210,32 +246,6 @@ bench: ## Run the micro benchmarks; compare with bench.old.txt if it exists
 	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -count $(COUNT) -p 1 ./... | tee bench.txt
 	@if [ -f bench.old.txt ]; then $(GO) run $(BENCHSTAT) bench.old.txt bench.txt; else echo 'Kept in bench.txt; mv bench.txt bench.old.txt compares the next run with it.'; fi
 
-reliability: ## Run the long durability tests, about an hour; some need root
-	@SOAK=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -timeout 6h -v -run 'Kill|Rolling|Cluster|FullDisk|512|Damage|Backup|Tiny|PowerCut|Failure|Failed|RandomOperations|Partition|DiskThatHangs|LogTook|LosePower|AtRandom|Histories|VirtualTime' ./tools/spoor/reliability ./cluster/datadir ./cluster ./engine | grep -aE '^(---|ok|FAIL|panic)|_test.go'
-	@CGO_ENABLED=0 $(GO) test -count=1 -timeout 6h ./cluster/logstore -images 20000
-
-# Options of the trials, such as: make trials TRIALS='-seed 17 -scenarios 1 -v'
-TRIALS ?= -time 10m -from 61de3dd2
-
-trials: ## Run clusters of real servers through crashes, bad disks, broken networks and upgrades; needs Linux, root and iproute2
-	@$(GO) run ./tools/trials $(TRIALS)
-
-# New seeds each time. Without the steps that take long, or need a binary whose clock can be set.
-trials-quick: build ## Run a minute of trials with bin/spoor
-	@$(GO) run ./tools/trials -binary bin/spoor -if-possible -time 25s -steps 3 -clients 2 -only crash,partition,slow-network,restart,transfer,certificates,encryption,compare,restore
-
-trials-long: build s3 ## Run attacks, damaged files, 500 kills, 30 GB, and an hour each of fuzzing, a lost object store and soak; draws docs/images/soak-*.png
-	@for trial in -attack -damage '-kills 500' '-gigabytes 30' '-fuzz 1h' '-outage 1h' '-soak 1h -charts docs/images'; do \
-	  $(GO) run ./tools/trials -binary bin/spoor $$trial; \
-	done
-
-sizes: ## Load unusual amounts of everything into a server, up to 10 million people
-	@$(GO) run ./tools/trials -sizes 1000000
-
-# A year in which the clock moves on by a day each second, with charts of what the server needed.
-year: ## Let a year pass for one server, and draw docs/images/year-*.png
-	@$(GO) run ./tools/trials -days 420 -charts docs/images
-
 # What is profiled: a query over the workload in PROFILEDATA, or without one the server while it loads.
 QUERY       ?=
 PROFILEDATA ?= /tmp/spoor-profile
@@ -263,13 +273,6 @@ plots: ## Draw charts of REPORTS (from go run ./bench/compare run --out) into do
 golden: ## Rewrite the golden files after you changed a format on purpose
 	@$(GO) test -count=1 -run 'Golden|Pinned' ./cluster ./cluster/logstore ./engine ./index ./segment ./segment/batch -update
 	@git status --short -- '*/testdata'
-
-soak: reliability ## Run "reliability", then all tests with random data for SOAKTIME seconds
-	@end=$$(($$(date +%s) + $(SOAKTIME))); round=0; \
-	while [ "$$(date +%s)" -lt "$$end" ]; do \
-	  round=$$((round + 1)); echo "== round $$round"; \
-	  SPOOR_ORACLE_SEED=$$((round * 10000)) SPOOR_ORACLE_WORLDS=100 $(TEST) -count=1 -shuffle=on ./...; \
-	done
 
 release: build ## Build archives, packages and a container image for PLATFORMS into DIST
 	@rm -rf '$(DIST)'; mkdir -p '$(DIST)/build/completions'; dist=$$(cd '$(DIST)' && pwd); \

@@ -21,7 +21,7 @@ func (l *ledger) acknowledged(t *testing.T, more int, within time.Duration) time
 	return time.Since(began)
 }
 
-func TestADiskThatHangsEndsItsNodeAndTheOthersGoOn(t *testing.T) {
+func TestFault_ADiskThatHangsEndsItsNodeAndTheOthersGoOn(t *testing.T) {
 	stallLimit := time.Second
 	for range times(1, 50) {
 		for _, leads := range []bool{true, false} {
@@ -59,7 +59,7 @@ func TestADiskThatHangsEndsItsNodeAndTheOthersGoOn(t *testing.T) {
 	}
 }
 
-func TestAFollowerWhoseLogTookNothingForAMomentReplicatesAgain(t *testing.T) {
+func TestFault_AFollowerWhoseLogTookNothingForAMomentReplicatesAgain(t *testing.T) {
 	for range times(3, 100) {
 		g := startEngines(t, nil)
 		l := &ledger{ids: map[string]bool{}}
@@ -81,7 +81,7 @@ func TestAFollowerWhoseLogTookNothingForAMomentReplicatesAgain(t *testing.T) {
 	}
 }
 
-func TestNodesThatLosePowerAtAnyMomentLoseNothing(t *testing.T) {
+func TestFault_NodesThatLosePowerAtAnyMomentLoseNothing(t *testing.T) {
 	g := startEngines(t, func(_ *cluster.Config, o *engine.Options) { o.FlushRows = 150 })
 	l := &ledger{ids: map[string]bool{}}
 	rng := rand.New(rand.NewPCG(3, 3))

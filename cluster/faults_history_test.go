@@ -17,6 +17,7 @@ import (
 	"spoor/engine"
 	"spoor/engine/event"
 	"spoor/engine/person"
+	"spoor/internal/testenv"
 	columns "spoor/segment/batch"
 )
 
@@ -258,9 +259,9 @@ func (g *engines) readOnce(ctx context.Context, r *register, key string, rng *ra
 	return out, err
 }
 
-func TestHistoriesOfKeysSchemasConsentVariantsAndDedupeAreThoseOfOneCopy(t *testing.T) {
+func TestFault_HistoriesOfKeysSchemasConsentVariantsAndDedupeAreThoseOfOneCopy(t *testing.T) {
 	g := startEngines(t, func(_ *cluster.Config, o *engine.Options) { o.FlushRows = 50 })
-	rng := rand.New(rand.NewPCG(4, uint64(times(4, int(time.Now().Unix())))))
+	rng := rand.New(rand.NewPCG(4, testenv.Seed(t)+3))
 	var names []string
 	for name := range shapes {
 		names = append(names, name)

@@ -10,6 +10,7 @@ import (
 
 	"spoor/cluster"
 	"spoor/engine"
+	"spoor/internal/testenv"
 )
 
 // shapes are the ways in which a network falls apart. l leads; a and b follow.
@@ -33,10 +34,10 @@ var shapes = map[string]func(l, a, b int) func(from, to int) bool{
 	"everybody alone":                  func(_, _, _ int) func(from, to int) bool { return func(int, int) bool { return true } },
 }
 
-func TestAfterAnyPartitionNothingIsLostOrThereTwiceAndTheReplicasAreEqual(t *testing.T) {
+func TestFault_AfterAnyPartitionNothingIsLostOrThereTwiceAndTheReplicasAreEqual(t *testing.T) {
 	g := startEngines(t, func(_ *cluster.Config, o *engine.Options) { o.FlushRows = 150 })
 	l := &ledger{ids: map[string]bool{}}
-	rng := rand.New(rand.NewPCG(1, uint64(times(1, int(time.Now().Unix())))))
+	rng := rand.New(rand.NewPCG(1, testenv.Seed(t)))
 	heals, installs := 0, 0
 	for range times(1, 1100) {
 		for name, shape := range shapes {

@@ -116,7 +116,7 @@ func TestReplicasThatHoldTheSameAreFoundEqualWhileEventsComeIn(t *testing.T) {
 	g.requireEqual(l)
 }
 
-func TestAReplicaThatHoldsSomethingElseTakesTheStateOfTheOthers(t *testing.T) {
+func TestFault_AReplicaThatHoldsSomethingElseTakesTheStateOfTheOthers(t *testing.T) {
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprintf("it leads: %v", leads), func(t *testing.T) {
 			g := startAudited(t, true)
@@ -182,7 +182,7 @@ func (g *engines) leaderNode() *cluster.Node {
 	}
 }
 
-func TestAReplicaWithADamagedFileTakesTheStateOfTheOthers(t *testing.T) {
+func TestFault_AReplicaWithADamagedFileTakesTheStateOfTheOthers(t *testing.T) {
 	g := startAudited(t, true)
 	l := g.fill(1500)
 	g.requireEqual(l)
@@ -199,7 +199,7 @@ func TestAReplicaWithADamagedFileTakesTheStateOfTheOthers(t *testing.T) {
 	g.requireEqual(l)
 }
 
-func TestDamageThatAReadFindsIsRepairedWithoutAnybodyAsking(t *testing.T) {
+func TestFault_DamageThatAReadFindsIsRepairedWithoutAnybodyAsking(t *testing.T) {
 	for _, lead := range []bool{false, true} {
 		g := startAudited(t, true)
 		l := g.fill(1500)
@@ -243,7 +243,7 @@ func (m *fsm) damage(t *testing.T) {
 	require.NoError(t, f.Close())
 }
 
-func TestWithoutAMajorityNothingIsRepaired(t *testing.T) {
+func TestFault_WithoutAMajorityNothingIsRepaired(t *testing.T) {
 	g := startAudited(t, true)
 	l := g.fill(300)
 	g.requireEqual(l)

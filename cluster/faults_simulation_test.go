@@ -13,10 +13,10 @@ import (
 	"spoor/engine"
 )
 
-// TestHoursOfAClusterInVirtualTimeLoseNothing lets three nodes live through hours of virtual time, or
+// TestFault_HoursOfAClusterInVirtualTimeLoseNothing lets three nodes live through hours of virtual time, or
 // through a hundred days with SOAK: some events, minutes of nothing but heartbeats, a partition or a loss of power for some
 // minutes, and on. An hour takes some ten seconds of a core, nearly all for heartbeats.
-func TestHoursOfAClusterInVirtualTimeLoseNothing(t *testing.T) {
+func TestFault_HoursOfAClusterInVirtualTimeLoseNothing(t *testing.T) {
 	life := time.Duration(times(1, 24)) * time.Hour
 	if raceEnabled {
 		life /= 4 // it takes ten times as long

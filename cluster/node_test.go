@@ -206,7 +206,7 @@ func TestEntriesThatAreNotDurableAreAppliedAgain(t *testing.T) {
 	stop(t, n)
 }
 
-func TestAPowerCutAtAnyMomentLosesAndRepeatsNothing(t *testing.T) {
+func TestFault_APowerCutAtAnyMomentLosesAndRepeatsNothing(t *testing.T) {
 	for image := range 60 {
 		rng := rand.New(rand.NewPCG(uint64(image), 3))
 		mem := vfs.NewMem()

@@ -114,7 +114,7 @@ func TestDeletionsReachTheFilesOfABackup(t *testing.T) {
 	require.NoError(t, b.db.Close())
 }
 
-func TestABackupIsWholeWheneverTheErasureIsCutOff(t *testing.T) {
+func TestFault_ABackupIsWholeWheneverTheErasureIsCutOff(t *testing.T) {
 	b := newBackedUp(t, 606)
 	rng := rand.New(rand.NewPCG(6, 606))
 	outcomes := map[uint64]int{}
@@ -138,7 +138,7 @@ func TestABackupIsWholeWheneverTheErasureIsCutOff(t *testing.T) {
 	require.NoError(t, b.db.Close())
 }
 
-func TestAnErasureInABackupFailsWithoutHarm(t *testing.T) {
+func TestFault_AnErasureInABackupFailsWithoutHarm(t *testing.T) {
 	b := newBackedUp(t, 607)
 	count := vfs.NewFault(b.mem.CrashClone(rand.New(rand.NewPCG(6, 607))), vfs.Plan{})
 	require.NoError(t, b.erase(t.Context(), count))

@@ -247,7 +247,7 @@ func TestASecondBackupCopiesOnlyWhatIsNew(t *testing.T) {
 	require.NoError(t, db.Close())
 }
 
-func TestABackupThatIsCutOffLeavesTheOneBeforeOrIsWhole(t *testing.T) {
+func TestFault_ABackupThatIsCutOffLeavesTheOneBeforeOrIsWhole(t *testing.T) {
 	ctx := context.Background()
 	log := script(602, 40, 20)
 	db := memStore(t, vfs.NewMem(), Options{FlushRows: 60})

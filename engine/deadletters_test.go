@@ -96,7 +96,7 @@ func TestAnEntryOfLettersThatIsCutOffIsAnError(t *testing.T) {
 	require.Empty(t, letterIDs(t, db))
 }
 
-func TestAfterAPowerCutAtAnyCallTheLogCompletesTheLetters(t *testing.T) {
+func TestFault_AfterAPowerCutAtAnyCallTheLogCompletesTheLetters(t *testing.T) {
 	ctx := context.Background()
 	r := rand.New(rand.NewPCG(1, 1))
 	var log [][]byte

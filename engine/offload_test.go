@@ -212,7 +212,7 @@ func hashAtPoint(t testing.TB, db *DB) []string {
 	return out
 }
 
-func TestAStoreWhoseOldDaysAreInTheObjectStoreAnswersAsOneThatHasThemHere(t *testing.T) {
+func TestFault_AStoreWhoseOldDaysAreInTheObjectStoreAnswersAsOneThatHasThemHere(t *testing.T) {
 	ctx := context.Background()
 	cooled := 0
 	fetched := 0
@@ -322,7 +322,7 @@ func oldStore(t testing.TB, fsys vfs.FS, o Options) (db *DB, log []logEntry, now
 	return db, log, nows[len(nows)-1]
 }
 
-func TestAPowerCutAtAnyCallWhileDaysGoToTheObjectStoreLosesNothing(t *testing.T) {
+func TestFault_APowerCutAtAnyCallWhileDaysGoToTheObjectStoreLosesNothing(t *testing.T) {
 	ctx := context.Background()
 	ref, log, now := oldStore(t, vfs.NewMem(), Options{FlushRows: 60})
 	want := hashOf(t, ref)
@@ -379,7 +379,7 @@ func TestAPowerCutAtAnyCallWhileDaysGoToTheObjectStoreLosesNothing(t *testing.T)
 	t.Logf("%d images", images)
 }
 
-func TestAFailureOfAnyCallWhileDaysGoToTheObjectStoreLosesNothing(t *testing.T) {
+func TestFault_AFailureOfAnyCallWhileDaysGoToTheObjectStoreLosesNothing(t *testing.T) {
 	ctx := context.Background()
 	base := vfs.NewMem()
 	ref, log, now := oldStore(t, base, Options{FlushRows: 60})

@@ -371,7 +371,7 @@ func TestAnErasureIsNotDoneInBytesWhileAReaderKeepsAFileThatWasReplaced(t *testi
 	require.NoError(t, db.Close())
 }
 
-func TestADiskThatWasFullWhileErasingKeepsNoFileThatNoManifestNames(t *testing.T) {
+func TestFault_ADiskThatWasFullWhileErasingKeepsNoFileThatNoManifestNames(t *testing.T) {
 	ctx := context.Background()
 	for n, failed := 1, true; failed; n++ {
 		mem, armed := vfs.NewMem(), false

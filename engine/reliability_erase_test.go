@@ -424,7 +424,7 @@ func TestReplicasEraseAlikeWhateverTheirFilesAndRestarts(t *testing.T) {
 	}
 }
 
-func TestAPowerCutInTheMiddleOfErasingBringsNothingBack(t *testing.T) {
+func TestFault_APowerCutInTheMiddleOfErasingBringsNothingBack(t *testing.T) {
 	ctx := context.Background()
 	images, wanted := 0, rounds(150, 10_000)
 	for seed := uint64(1); images < wanted; seed++ {

@@ -86,11 +86,11 @@ func (r *faultRun) run(t *testing.T, fsys vfs.FS, log []logEntry, seed uint64) {
 	}
 }
 
-func TestAFailureOfAnyIOCallIsReportedAndAReopenLosesNothing(t *testing.T) {
+func TestFault_AFailureOfAnyIOCallIsReportedAndAReopenLosesNothing(t *testing.T) {
 	failEveryCall(t, script(11, 12, 8))
 }
 
-func TestAFailureOfAnyIOCallWhileErasingBringsNothingBack(t *testing.T) {
+func TestFault_AFailureOfAnyIOCallWhileErasingBringsNothingBack(t *testing.T) {
 	failEveryCall(t, erasingScript(3, 20, 6))
 }
 

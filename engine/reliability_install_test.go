@@ -121,7 +121,7 @@ func TestReplicasThatTakeEachOthersStateAtRandomAnswerAsTheModel(t *testing.T) {
 	}
 }
 
-func TestACrashAtAnyCallOfAnInstallLeavesTheOldStateOrTheNew(t *testing.T) {
+func TestFault_ACrashAtAnyCallOfAnInstallLeavesTheOldStateOrTheNew(t *testing.T) {
 	ctx := context.Background()
 	log := erasingScript(31, 50, 25)
 	const old = 20 // entries that the follower has

@@ -45,7 +45,7 @@ func recovered(t *testing.T, image vfs.FS, log []logEntry, promised, applied uin
 	require.NoError(t, db.Close())
 }
 
-func TestAfterAPowerCutAtAnyMomentTheStoreOpensAndTheLogCompletesIt(t *testing.T) {
+func TestFault_AfterAPowerCutAtAnyMomentTheStoreOpensAndTheLogCompletesIt(t *testing.T) {
 	ctx := context.Background()
 	images := 0
 	calls := 0

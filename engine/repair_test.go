@@ -81,7 +81,7 @@ func requireArrivalOrder(t testing.TB, db *DB) {
 }
 
 // The damaged store is behind or ahead of the sender, has flushed, merged and offloaded in its own way, and runs or cannot be opened.
-func TestARepairedStoreAnswersLikeOneThatWasNeverDamaged(t *testing.T) {
+func TestFault_ARepairedStoreAnswersLikeOneThatWasNeverDamaged(t *testing.T) {
 	ctx, repairs := t.Context(), 0
 	seeds := 3 * rounds(3, 500) // of three kinds of log
 	for seed := range uint64(seeds) {
@@ -226,7 +226,7 @@ func TestARepairIsRefusedIfTheIntactSegmentsDiffer(t *testing.T) {
 	require.NoError(t, sender.Close())
 }
 
-func TestARepairKeepsObjectsAndReplacesAllThatAreLost(t *testing.T) {
+func TestFault_ARepairKeepsObjectsAndReplacesAllThatAreLost(t *testing.T) {
 	sender, _ := offloadedStore(t, vfs.NewMem(), Options{})
 	db, far := offloadedStore(t, vfs.NewMem(), Options{})
 	offloaded := db.files.current.offloaded()
@@ -246,7 +246,7 @@ func TestARepairKeepsObjectsAndReplacesAllThatAreLost(t *testing.T) {
 	equalStores(t, sender, db)
 }
 
-func TestACrashDuringARepairLeavesTheOldStateOrTheNew(t *testing.T) {
+func TestFault_ACrashDuringARepairLeavesTheOldStateOrTheNew(t *testing.T) {
 	log := tiedScript(1)
 	mem := vfs.NewMem()
 	var images []*vfs.Mem

@@ -94,7 +94,7 @@ func TestAHealthyStoreHasNoProblemsOfflineAndOnline(t *testing.T) {
 	require.True(t, err != nil || len(report.Notes) > 0, "no store is not a healthy one")
 }
 
-func TestEveryDamageOfEveryFileIsNoticedAndNoWrongRowIsRead(t *testing.T) {
+func TestFault_EveryDamageOfEveryFileIsNoticedAndNoWrongRowIsRead(t *testing.T) {
 	ctx := context.Background()
 	base, _, want := builtStore(t, 501)
 	files := filesOf(t, base, "data")

@@ -17,7 +17,7 @@ import (
 )
 
 // damageOffsets is at how many places of each file each kind of damage is tried;
-// make soak tries more.
+// make test-soak tries more.
 func damageOffsets(t testing.TB) int {
 	text := os.Getenv("SPOOR_DAMAGE_OFFSETS")
 	switch {
@@ -59,10 +59,10 @@ func typeOf(name string) string {
 	return base
 }
 
-// TestDamageIsNoticedAndNeverServed damages every file of a data directory in
+// TestFault_DamageIsNoticedAndNeverServed damages every file of a data directory in
 // every way at many places. Verify tells of it, as a problem or as a note that names the
 // file; a start is refused, a read fails, or all that is served is what was stored.
-func TestDamageIsNoticedAndNeverServed(t *testing.T) {
+func TestFault_DamageIsNoticedAndNeverServed(t *testing.T) {
 	dir, _ := killed(t)
 	n := mustStart(t, dir, "n1") // and ended, so that there are two snapshots and filters
 	n.events(650, 690, "")

@@ -269,7 +269,7 @@ func (h *history) resume(s *Store) {
 	h.set(promise{first: max(first, 1), keep: last + 1, end: last + 1})
 }
 
-func TestAPowerCutLosesNothingThatWasAcknowledged(t *testing.T) {
+func TestFault_APowerCutLosesNothingThatWasAcknowledged(t *testing.T) {
 	for n := range *images {
 		rng := rand.New(rand.NewPCG(uint64(n), 7))
 		mem, h := vfs.NewMem(), newHistory()
@@ -318,7 +318,7 @@ func TestAPowerCutLosesNothingThatWasAcknowledged(t *testing.T) {
 	}
 }
 
-func TestAfterAnyFailedCallNothingIsAcknowledgedAndTheLogOpensAgain(t *testing.T) {
+func TestFault_AfterAnyFailedCallNothingIsAcknowledgedAndTheLogOpensAgain(t *testing.T) {
 	for n := 1; ; n++ {
 		mem := vfs.NewMem()
 		fault := vfs.NewFault(mem, vfs.Plan{FailAt: n, Err: syscall.EIO})

@@ -22,17 +22,30 @@ import (
 	"spoor/engine/objstore/objstoretest"
 )
 
-// stores are a directory and, where there is one, a real server.
-func stores(t *testing.T, f func(t *testing.T, s objstore.Store)) {
-	t.Run("directory", func(t *testing.T) {
-		s, err := objstore.Open(t.TempDir(), objstore.Options{})
-		require.NoError(t, err)
-		f(t, s)
-	})
-	t.Run("s3", func(t *testing.T) {
-		g := objstoretest.Start(t, t.TempDir())
-		f(t, open(t, g.Endpoint(), objstore.Options{PartBytes: 5 << 20}))
-	})
+// contract is what every kind of store must do.
+var contract = map[string]func(t *testing.T, s objstore.Store){
+	"what is put comes back, and is listed and removed": testPutListRemove,
+	"of two writers who saw the same version, one wins": testOneWriterWins,
+	"a range is read, and what is not there is missing": testReadRange,
+}
+
+func TestADirectoryKeepsTheContract(t *testing.T) {
+	for name, test := range contract {
+		t.Run(name, func(t *testing.T) {
+			s, err := objstore.Open(t.TempDir(), objstore.Options{})
+			require.NoError(t, err)
+			test(t, s)
+		})
+	}
+}
+
+func TestIntegration_S3KeepsTheContract(t *testing.T) {
+	for name, test := range contract {
+		t.Run(name, func(t *testing.T) {
+			g := objstoretest.Start(t, t.TempDir())
+			test(t, open(t, g.Endpoint(), objstore.Options{PartBytes: 5 << 20}))
+		})
+	}
 }
 
 func open(t *testing.T, endpoint string, opts objstore.Options) objstore.Store {
@@ -68,64 +81,60 @@ func list(t *testing.T, s objstore.Store, prefix string) (out []string) {
 	return out
 }
 
-func TestWhatIsPutComesBackAndIsListedAndRemoved(t *testing.T) {
-	stores(t, func(t *testing.T, s objstore.Store) {
-		ctx := context.Background()
-		require.Empty(t, list(t, s, ""))
-		for key, n := range map[string]int{"a/b/c=1%2F/x.parquet": 10, "a/b/empty": 0, "a/large": 12<<20 + 7, "b": 3} {
-			require.NoError(t, s.Put(ctx, key, bytes.NewReader(content(n, 1)), int64(n)), key)
-			require.True(t, bytes.Equal(content(n, 1), get(t, s, key)), key)
-		}
-		require.NoError(t, s.Put(ctx, "b", bytes.NewReader([]byte("other")), 5))
-		require.Equal(t, []string{"a/b/c=1%2F/x.parquet 10", "a/b/empty 0", "a/large 12582919", "b 5"}, list(t, s, ""))
-		require.Equal(t, []string{"a/b/c=1%2F/x.parquet 10", "a/b/empty 0"}, list(t, s, "a/b/"))
-		require.Empty(t, list(t, s, "nothing/here/"))
-		require.NoError(t, s.Remove(ctx, "a/large"))
-		require.NoError(t, s.Remove(ctx, "a/large"), "once more")
-		_, _, err := s.Read(ctx, "a/large")
-		require.ErrorIs(t, err, objstore.ErrMissing)
-		in, err := s.Open(ctx, "a/large")
-		if err == nil {
-			_, err = io.ReadAll(in)
-		}
-		require.ErrorIs(t, err, objstore.ErrMissing)
-		for _, key := range []string{"", "/", "../x", "a/../b", "a//b", "a/", `a\b`} {
-			require.Error(t, s.Put(ctx, key, bytes.NewReader(nil), 0), "%q", key)
-		}
-	})
+func testPutListRemove(t *testing.T, s objstore.Store) {
+	ctx := context.Background()
+	require.Empty(t, list(t, s, ""))
+	for key, n := range map[string]int{"a/b/c=1%2F/x.parquet": 10, "a/b/empty": 0, "a/large": 12<<20 + 7, "b": 3} {
+		require.NoError(t, s.Put(ctx, key, bytes.NewReader(content(n, 1)), int64(n)), key)
+		require.True(t, bytes.Equal(content(n, 1), get(t, s, key)), key)
+	}
+	require.NoError(t, s.Put(ctx, "b", bytes.NewReader([]byte("other")), 5))
+	require.Equal(t, []string{"a/b/c=1%2F/x.parquet 10", "a/b/empty 0", "a/large 12582919", "b 5"}, list(t, s, ""))
+	require.Equal(t, []string{"a/b/c=1%2F/x.parquet 10", "a/b/empty 0"}, list(t, s, "a/b/"))
+	require.Empty(t, list(t, s, "nothing/here/"))
+	require.NoError(t, s.Remove(ctx, "a/large"))
+	require.NoError(t, s.Remove(ctx, "a/large"), "once more")
+	_, _, err := s.Read(ctx, "a/large")
+	require.ErrorIs(t, err, objstore.ErrMissing)
+	in, err := s.Open(ctx, "a/large")
+	if err == nil {
+		_, err = io.ReadAll(in)
+	}
+	require.ErrorIs(t, err, objstore.ErrMissing)
+	for _, key := range []string{"", "/", "../x", "a/../b", "a//b", "a/", `a\b`} {
+		require.Error(t, s.Put(ctx, key, bytes.NewReader(nil), 0), "%q", key)
+	}
 }
 
-func TestOfTwoWritersWhoSawTheSameVersionOneWins(t *testing.T) {
-	stores(t, func(t *testing.T, s objstore.Store) {
-		ctx := context.Background()
-		version := ""
-		for round := range 5 {
-			var won sync.Map
-			var wg sync.WaitGroup
-			for w := range 8 {
-				wg.Go(func() {
-					next, err := s.Replace(ctx, "manifest", fmt.Appendf(nil, "round %d by %d", round, w), version)
-					if err == nil {
-						won.Store(w, next)
-					} else if !errors.Is(err, objstore.ErrChanged) {
-						t.Error(err)
-					}
-				})
-			}
-			wg.Wait()
-			winners := 0
-			won.Range(func(w, next any) bool {
-				winners++
-				b, v, err := s.Read(ctx, "manifest")
-				require.NoError(t, err)
-				require.Equal(t, fmt.Sprintf("round %d by %d", round, w), string(b))
-				require.Equal(t, next, v)
-				version = v
-				return true
+func testOneWriterWins(t *testing.T, s objstore.Store) {
+	ctx := context.Background()
+	version := ""
+	for round := range 5 {
+		var won sync.Map
+		var wg sync.WaitGroup
+		for w := range 8 {
+			wg.Go(func() {
+				next, err := s.Replace(ctx, "manifest", fmt.Appendf(nil, "round %d by %d", round, w), version)
+				if err == nil {
+					won.Store(w, next)
+				} else if !errors.Is(err, objstore.ErrChanged) {
+					t.Error(err)
+				}
 			})
-			require.Equal(t, 1, winners)
 		}
-	})
+		wg.Wait()
+		winners := 0
+		won.Range(func(w, next any) bool {
+			winners++
+			b, v, err := s.Read(ctx, "manifest")
+			require.NoError(t, err)
+			require.Equal(t, fmt.Sprintf("round %d by %d", round, w), string(b))
+			require.Equal(t, next, v)
+			version = v
+			return true
+		})
+		require.Equal(t, 1, winners)
+	}
 }
 
 func TestAPlaceThatIsNoneIsToldAndNothingLeadsOutOfADirectory(t *testing.T) {
@@ -151,7 +160,7 @@ func TestAPlaceThatIsNoneIsToldAndNothingLeadsOutOfADirectory(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestAWrongSecretIsRefusedInWordsThatHelp(t *testing.T) {
+func TestIntegration_AWrongSecretIsRefusedInWordsThatHelp(t *testing.T) {
 	g := objstoretest.Start(t, t.TempDir())
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "wrong")
 	s := open(t, g.Endpoint(), objstore.Options{})
@@ -192,7 +201,7 @@ func stalled(t *testing.T, to string, after int64) string {
 	return "http://" + ln.Addr().String()
 }
 
-func TestAStoreThatStopsInTheMiddleEndsInAnErrorAndNotInAHang(t *testing.T) {
+func TestIntegration_AStoreThatStopsInTheMiddleEndsInAnErrorAndNotInAHang(t *testing.T) {
 	g := objstoretest.Start(t, t.TempDir())
 	slow := open(t, stalled(t, strings.TrimPrefix(g.Endpoint(), "http://"), 100<<10), objstore.Options{Timeout: 200 * time.Millisecond})
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -204,35 +213,33 @@ func TestAStoreThatStopsInTheMiddleEndsInAnErrorAndNotInAHang(t *testing.T) {
 	require.Empty(t, list(t, open(t, g.Endpoint(), objstore.Options{}), ""), "nothing half-written is there")
 }
 
-func TestARangeOfAnObjectIsReadAndWhatIsNotThereIsMissing(t *testing.T) {
-	stores(t, func(t *testing.T, s objstore.Store) {
-		ctx := context.Background()
-		b := content(3<<20, 4)
-		require.NoError(t, s.Put(ctx, "a/large", bytes.NewReader(b), int64(len(b))))
-		for _, at := range [][2]int{{0, 1}, {0, len(b)}, {len(b) - 1, 1}, {1 << 20, 1 << 20}, {12345, 67890}} {
-			p := make([]byte, at[1])
-			require.NoError(t, s.ReadAt(ctx, "a/large", p, int64(at[0])))
-			require.True(t, bytes.Equal(b[at[0]:at[0]+at[1]], p), "%v", at)
-		}
-		require.ErrorIs(t, s.ReadAt(ctx, "a/large", make([]byte, 1), int64(len(b))), objstore.ErrMissing)
-		require.Error(t, s.ReadAt(ctx, "a/large", make([]byte, 2), int64(len(b))-1))
-		require.ErrorIs(t, s.ReadAt(ctx, "a/none", make([]byte, 1), 0), objstore.ErrMissing)
-		ended, stop := context.WithCancel(ctx)
-		stop()
-		require.Error(t, s.ReadAt(ended, "a/large", make([]byte, 1), 0))
+func testReadRange(t *testing.T, s objstore.Store) {
+	ctx := context.Background()
+	b := content(3<<20, 4)
+	require.NoError(t, s.Put(ctx, "a/large", bytes.NewReader(b), int64(len(b))))
+	for _, at := range [][2]int{{0, 1}, {0, len(b)}, {len(b) - 1, 1}, {1 << 20, 1 << 20}, {12345, 67890}} {
+		p := make([]byte, at[1])
+		require.NoError(t, s.ReadAt(ctx, "a/large", p, int64(at[0])))
+		require.True(t, bytes.Equal(b[at[0]:at[0]+at[1]], p), "%v", at)
+	}
+	require.ErrorIs(t, s.ReadAt(ctx, "a/large", make([]byte, 1), int64(len(b))), objstore.ErrMissing)
+	require.Error(t, s.ReadAt(ctx, "a/large", make([]byte, 2), int64(len(b))-1))
+	require.ErrorIs(t, s.ReadAt(ctx, "a/none", make([]byte, 1), 0), objstore.ErrMissing)
+	ended, stop := context.WithCancel(ctx)
+	stop()
+	require.Error(t, s.ReadAt(ended, "a/large", make([]byte, 1), 0))
 
-		far := objstore.ForSegments(s)
-		require.NoError(t, far.Put(ctx, "node/1.seg", bytes.NewReader(b), 100))
-		require.NoError(t, far.ReadAt(ctx, "node/1.seg", make([]byte, 100), 0))
-		require.ErrorIs(t, far.ReadAt(ctx, "node/2.seg", make([]byte, 1), 0), objstore.ErrSegmentMissing)
-		require.Contains(t, list(t, s, ""), "_cold/node/1.seg 100")
-		require.NoError(t, far.List(ctx, "node/", func(key string, bytes int64) error {
-			require.Equal(t, "node/1.seg 100", fmt.Sprint(key, " ", bytes))
-			return nil
-		}))
-		require.NoError(t, far.Remove(ctx, "node/1.seg"))
-		require.Equal(t, []string{"a/large 3145728"}, list(t, s, ""))
-	})
+	far := objstore.ForSegments(s)
+	require.NoError(t, far.Put(ctx, "node/1.seg", bytes.NewReader(b), 100))
+	require.NoError(t, far.ReadAt(ctx, "node/1.seg", make([]byte, 100), 0))
+	require.ErrorIs(t, far.ReadAt(ctx, "node/2.seg", make([]byte, 1), 0), objstore.ErrSegmentMissing)
+	require.Contains(t, list(t, s, ""), "_cold/node/1.seg 100")
+	require.NoError(t, far.List(ctx, "node/", func(key string, bytes int64) error {
+		require.Equal(t, "node/1.seg 100", fmt.Sprint(key, " ", bytes))
+		return nil
+	}))
+	require.NoError(t, far.Remove(ctx, "node/1.seg"))
+	require.Equal(t, []string{"a/large 3145728"}, list(t, s, ""))
 }
 
 func TestADirectoryThatIsNotMountedHasLostNothing(t *testing.T) {

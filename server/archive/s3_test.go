@@ -14,6 +14,7 @@ import (
 	"spoor/engine/erasure"
 	"spoor/engine/objstore"
 	"spoor/engine/objstore/objstoretest"
+	"spoor/internal/testenv"
 )
 
 func bucket(t *testing.T, g *objstoretest.Gateway) objstore.Store {
@@ -22,11 +23,12 @@ func bucket(t *testing.T, g *objstoretest.Gateway) objstore.Store {
 	return s
 }
 
-func TestARealServerIsKilledInTheMiddleOfUploadsAndNothingIsLostOrTwice(t *testing.T) {
+func TestIntegration_ARealServerIsKilledInTheMiddleOfUploadsAndNothingIsLostOrTwice(t *testing.T) {
 	g := objstoretest.Start(t, t.TempDir())
 	w := newWorld(t, bucket(t, g))
 	w.fill(3, 400, 11)
 	w.at(5, 0)
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	kills := 10
 	if os.Getenv("SOAK") != "" {
 		kills = 200
@@ -52,7 +54,7 @@ func TestARealServerIsKilledInTheMiddleOfUploadsAndNothingIsLostOrTwice(t *testi
 		}
 	}()
 	for i := 0; i < kills || worked.Load() == 0 && i < 50*kills; i++ { // a slow machine needs more tries
-		time.Sleep(time.Duration(20+rand.IntN(150)) * time.Millisecond) // a moment in the middle of anything
+		time.Sleep(time.Duration(20+random.IntN(150)) * time.Millisecond) // a moment in the middle of anything
 		g.Kill()
 		g.Run()
 	}
@@ -67,7 +69,7 @@ func TestARealServerIsKilledInTheMiddleOfUploadsAndNothingIsLostOrTwice(t *testi
 	w.check(day0.AddDate(0, 0, 3))
 }
 
-func TestAServerThatIsFullOrRefusesTheSecretIsToldOfAndLaterGoneOnWith(t *testing.T) {
+func TestIntegration_AServerThatIsFullOrRefusesTheSecretIsToldOfAndLaterGoneOnWith(t *testing.T) {
 	root := t.TempDir()
 	if err := syscall.Mount("spoor-test", root, "tmpfs", 0, "size=1m,mode=0700"); err != nil {
 		t.Skipf("no small file system can be made here: %v", err)

@@ -411,7 +411,7 @@ func (b *breaking) Remove(ctx context.Context, key string) error {
 	return b.Store.Remove(ctx, key)
 }
 
-func TestARoundThatIsCutOffAtAnyCallIsGoneOnWithAndNothingIsLostOrTwice(t *testing.T) {
+func TestFault_ARoundThatIsCutOffAtAnyCallIsGoneOnWithAndNothingIsLostOrTwice(t *testing.T) {
 	t.Parallel()
 	const enough = 1 << 30
 	for n := range 400 {

@@ -201,7 +201,7 @@ func TestAStoreThatWasLostIsRebuiltFromTheRawTierAndAnswersTheSame(t *testing.T)
 	testStoreIsRebuilt(t, filepath.Join(t.TempDir(), "raw"))
 }
 
-func TestAStoreThatWasLostIsRebuiltFromS3(t *testing.T) {
+func TestIntegration_AStoreThatWasLostIsRebuiltFromS3(t *testing.T) {
 	g := objstoretest.Start(t, t.TempDir())
 	testStoreIsRebuilt(t, "s3://"+objstoretest.Bucket+"/prod", "--raw-endpoint", g.Endpoint(), "--raw-region", "us-east-1")
 }

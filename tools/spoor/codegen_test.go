@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/internal/testenv"
 	"spoor/tools/internal/codegen"
 
 	"spoor/tools/internal/client"
@@ -143,12 +144,12 @@ trackPageViewed(page, { titel: "Home" });
 track(page, "purchase", p);
 `
 
-func TestTheTypeScriptModuleFitsTheClientsOfTheSDK(t *testing.T) {
+func TestIntegration_TheTypeScriptModuleFitsTheClientsOfTheSDK(t *testing.T) {
 	sdk, err := filepath.Abs("../../sdk/js")
 	require.NoError(t, err)
 	compiler := filepath.Join(sdk, "node_modules", ".bin", "tsc")
 	if _, err := os.Stat(compiler); err != nil {
-		t.Skip("sdk/js has no compiler of TypeScript; make sdk installs it")
+		testenv.Missing(t, "sdk/js has no compiler of TypeScript; make test-integration installs it")
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "events.ts"), codegenGolden(t, "ts"), 0o644))

@@ -164,7 +164,7 @@ func TestOldDaysAreReadFromADirectoryThatMayGoAway(t *testing.T) {
 	testDaysInTheObjectStore(t, place, move("_cold", "unmounted"), move("unmounted", "_cold"))
 }
 
-func TestOldDaysAreReadFromS3ThatMayGoAway(t *testing.T) {
+func TestIntegration_OldDaysAreReadFromS3ThatMayGoAway(t *testing.T) {
 	g := objstoretest.Start(t, t.TempDir())
 	testDaysInTheObjectStore(t, "s3://"+objstoretest.Bucket+"/node", g.Kill, g.Run, "--raw-endpoint", g.Endpoint(), "--raw-region", "us-east-1")
 }

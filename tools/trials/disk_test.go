@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAFaultReachesFilesThatAreOpenAlready(t *testing.T) {
+func TestFault_AFaultReachesFilesThatAreOpenAlready(t *testing.T) {
 	dir := t.TempDir()
 	d, err := newDisk(filepath.Join(dir, "disk"), filepath.Join(dir, "files"))
 	if err != nil {

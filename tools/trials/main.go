@@ -42,7 +42,7 @@ type options struct {
 	soak, fuzz, outage          time.Duration
 	kills, gigabytes            int
 	rate, visits                int
-	attack, damage, optional    bool
+	attack, damage              bool
 	verbose                     bool
 }
 
@@ -71,7 +71,6 @@ func readOptions(steps string) (o options, err error) {
 	flag.BoolVar(&o.damage, "damage", false, "damage each kind of file of one cluster, its backups and its archive")
 	flag.DurationVar(&o.fuzz, "fuzz", 0, "send malformed input to every port for this time")
 	flag.IntVar(&o.rate, "rate", 200, "most inputs per second of each fuzzer")
-	flag.BoolVar(&o.optional, "if-possible", false, "succeed with a message if this machine cannot run the trials")
 	flag.BoolVar(&o.verbose, "v", false, "print each step")
 	flag.Parse()
 	if o.with == "" && o.only == "" {
@@ -107,10 +106,7 @@ func run() (err error) {
 	// The network and the disks exist only for this process and its children.
 	const inside = "SPOOR_TRIALS_INSIDE"
 	if os.Getenv(inside) == "" {
-		if err := possible(); err != nil && o.optional {
-			fmt.Println("The trials are skipped:", err)
-			return nil
-		} else if err != nil {
+		if err := possible(); err != nil {
 			return err
 		}
 		if err := errors.Join(downloadModules(&o), installSDKs(&o)); err != nil {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"spoor/internal/testenv"
 )
 
 // Credentials and the only bucket.
@@ -36,7 +38,7 @@ func Start(t testing.TB, root string) *Gateway {
 	t.Helper()
 	g := &Gateway{t: t, program: find(), root: root}
 	if g.program == "" {
-		t.Skip("versitygw not found: run make s3, or set SPOOR_VERSITYGW")
+		testenv.Missing(t, "versitygw not found: run make s3, or set SPOOR_VERSITYGW")
 	}
 	t.Setenv("AWS_ACCESS_KEY_ID", AccessKey)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", SecretKey)

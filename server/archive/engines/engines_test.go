@@ -28,6 +28,7 @@ import (
 	"spoor/engine/query/oracle/workload"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/sqlgen"
+	"spoor/internal/testenv"
 	"spoor/server/archive"
 	"spoor/server/archive/engines"
 )
@@ -108,6 +109,14 @@ func backdate(t *testing.T, dir string) {
 	}
 }
 
+// missing ends a test without its engine. CI must have DuckDB; make engines installs the others.
+func missing(t *testing.T, d sqlgen.Dialect, err error) {
+	if d == sqlgen.DuckDB {
+		testenv.Missing(t, err)
+	}
+	t.Skip(err)
+}
+
 // start starts an engine, or skips the test if there is none.
 func start(t *testing.T, d sqlgen.Dialect) *engines.Session {
 	var s *engines.Session
@@ -115,7 +124,7 @@ func start(t *testing.T, d sqlgen.Dialect) *engines.Session {
 	switch address := os.Getenv("SPOOR_TRINO_URL"); {
 	case d != sqlgen.Trino:
 		if s, err = engines.Start(context.Background(), d); err != nil {
-			t.Skip(err)
+			missing(t, d, err)
 		}
 	case address == "":
 		t.Skip("no Trino is running; make trino starts one")
@@ -168,7 +177,7 @@ func TestMain(m *testing.M) {
 }
 
 // SPOOR_ORACLE_WORLDS and SPOOR_ORACLE_SEED choose the workloads, SPOOR_ORACLE_KIND the kind of queries.
-func TestEnginesMatchTheOracle(t *testing.T) {
+func TestIntegration_EnginesMatchTheOracle(t *testing.T) {
 	for _, d := range sqlgen.Dialects {
 		t.Run(string(d), func(t *testing.T) {
 			s := start(t, d)
@@ -281,7 +290,7 @@ func difference(t *testing.T, want *oracle.Result, got query.Result) string {
 }
 
 // Random workloads have no such texts.
-func TestAllEnginesReadTimesAndURLsInTexts(t *testing.T) {
+func TestIntegration_AllEnginesReadTimesAndURLsInTexts(t *testing.T) {
 	for _, d := range sqlgen.Dialects {
 		t.Run(string(d), func(t *testing.T) {
 			if d != sqlgen.DuckDB && number("SPOOR_ORACLE_WORLDS", 0) == 0 {
@@ -313,9 +322,9 @@ func TestTheURLOfTrinoNamesACatalog(t *testing.T) {
 }
 
 // Trino is too large for every test run, but sqlglot knows its grammar.
-func TestSQLForTrinoParses(t *testing.T) {
+func TestIntegration_SQLForTrinoParses(t *testing.T) {
 	if err := exec.Command("python3", "-c", "import sqlglot").Run(); err != nil {
-		t.Skip("sqlglot is not installed: pip install sqlglot")
+		testenv.Missing(t, "sqlglot is not installed: pip install sqlglot")
 	}
 	r := rand.New(rand.NewSource(1))
 	w := workload.Random(r, workload.Size{Persons: 5, Events: 100})

@@ -50,7 +50,7 @@ func (p *project) askArchive(s *engines.Session, texts ...string) {
 	}
 }
 
-func TestEnginesKnowWhoWasAnonymisedOrUnlinked(t *testing.T) {
+func TestIntegration_EnginesKnowWhoWasAnonymisedOrUnlinked(t *testing.T) {
 	for name, requests := range map[string][]erasure.Request{
 		"anonymised":  {{Kind: erasure.Anonymise, User: "ada"}, {Kind: erasure.Anonymise, User: "bob"}},
 		"one device":  {{Kind: erasure.Unlink, User: "ada", AnonymousID: "tablet"}},
@@ -78,7 +78,7 @@ func TestEnginesKnowWhoWasAnonymisedOrUnlinked(t *testing.T) {
 	}
 }
 
-func TestAllEnginesReadWhomAnEventBelongsTo(t *testing.T) {
+func TestIntegration_AllEnginesReadWhomAnEventBelongsTo(t *testing.T) {
 	if number("SPOOR_ORACLE_WORLDS", 0) == 0 {
 		t.Skip("starts each engine; make engines runs it")
 	}
@@ -106,7 +106,7 @@ func (p *project) warning() string {
 	return src.Warning
 }
 
-func TestAnArchiveWarnsWhileOnlyAPartOfItHasADeletion(t *testing.T) {
+func TestIntegration_AnArchiveWarnsWhileOnlyAPartOfItHasADeletion(t *testing.T) {
 	p := newProject(t, sqlgen.DuckDB, june)
 	p.send(1, "view", `"anonymousId":"phone"`)
 	p.send(1, "buy", `"userId":"ada","anonymousId":"phone"`)
@@ -120,7 +120,7 @@ func TestAnArchiveWarnsWhileOnlyAPartOfItHasADeletion(t *testing.T) {
 	require.Contains(t, p.warning(), "only a part")
 }
 
-func TestFilesOfEarlierVersionsAreWrittenAgain(t *testing.T) {
+func TestIntegration_FilesOfEarlierVersionsAreWrittenAgain(t *testing.T) {
 	p := newProject(t, sqlgen.DuckDB, june)
 	p.send(1, "view", `"userId":"ada"`)
 	p.archive()
@@ -141,7 +141,7 @@ func TestFilesOfEarlierVersionsAreWrittenAgain(t *testing.T) {
 	require.Empty(t, p.warning())
 }
 
-func TestEnginesFindThePersonAfterAnyRequests(t *testing.T) {
+func TestIntegration_EnginesFindThePersonAfterAnyRequests(t *testing.T) {
 	first := number("SPOOR_ORACLE_SEED", 0)
 	for seed := first; seed < first+number("SPOOR_ORACLE_WORLDS", 1); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

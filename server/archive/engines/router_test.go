@@ -39,7 +39,7 @@ type project struct {
 
 func newProject(t *testing.T, d sqlgen.Dialect, now time.Time) *project {
 	if err := engines.CheckInstalled(t.Context(), d); err != nil {
-		t.Skip(err)
+		missing(t, d, err)
 	}
 	db, err := engine.Open(filepath.Join(t.TempDir(), "store"), engine.Options{ManualCompaction: true, MemoryBytes: 32 << 20})
 	require.NoError(t, err)
@@ -140,7 +140,7 @@ func (p *project) numbers(r query.Result) []byte {
 	return b
 }
 
-func TestAQueryGoesToAnotherEngineOnlyIfItsResultIsTheSame(t *testing.T) {
+func TestIntegration_AQueryGoesToAnotherEngineOnlyIfItsResultIsTheSame(t *testing.T) {
 	p := newProject(t, sqlgen.DuckDB, june)
 	goes := func(text string) {
 		t.Helper()
@@ -182,7 +182,7 @@ func TestAQueryGoesToAnotherEngineOnlyIfItsResultIsTheSame(t *testing.T) {
 }
 
 // The archive has the first half of a workload, with lists, long numbers and events at the same time.
-func TestRoutedQueriesMatchTheNativeEngine(t *testing.T) {
+func TestIntegration_RoutedQueriesMatchTheNativeEngine(t *testing.T) {
 	first, worlds := number("SPOOR_ORACLE_SEED", 0), number("SPOOR_ORACLE_WORLDS", 0)
 	if worlds == 0 {
 		t.Skip("starts an engine for each query; make engines runs it")

@@ -214,7 +214,7 @@ func (b *broken) Replace(ctx context.Context, key string, content []byte, versio
 	return b.Store.Replace(ctx, key, content, version)
 }
 
-func TestAnExportThatIsKilledAtAnyMomentGoesOnBehindItsLastFile(t *testing.T) {
+func TestFault_AnExportThatIsKilledAtAnyMomentGoesOnBehindItsLastFile(t *testing.T) {
 	for left := range 11 {
 		inner := directory(t)
 		b := &broken{inner, left}

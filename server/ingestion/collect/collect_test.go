@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"spoor/internal/testenv"
 	"spoor/server"
 	"spoor/server/ingestion/collect"
 	"spoor/server/ingestion/collect/collecttest"
@@ -147,7 +148,7 @@ func TestTheServerKnowsTheSameAsWithDirectSending(t *testing.T) {
 	a, _ := startCollector(t, configOf(t, consumer, kafka.ListenAddrs()))
 	b, _ := startCollector(t, configOf(t, consumer, kafka.ListenAddrs()))
 
-	random := rand.New(rand.NewPCG(1, uint64(time.Now().UnixNano())))
+	random := rand.New(rand.NewPCG(1, testenv.Seed(t)))
 	for _, r := range collecttest.Traffic(random, 600) {
 		post(t, direct+r.Path, r.Body)
 		post(t, []string{a, b}[random.IntN(2)]+r.Path, r.Body)

@@ -205,9 +205,9 @@ func (g *group) load(book *ledger, next []int, roundEvents int, r *rand.Rand) (s
 	}
 }
 
-// TestAKilledClusterHasEverythingThatItAcknowledgedOnce kills one node at a time, mostly the
+// TestFault_AKilledClusterHasEverythingThatItAcknowledgedOnce kills one node at a time, mostly the
 // one that leads, and sometimes all at once, while writers send to all of them.
-func TestAKilledClusterHasEverythingThatItAcknowledgedOnce(t *testing.T) {
+func TestFault_AKilledClusterHasEverythingThatItAcknowledgedOnce(t *testing.T) {
 	kills := number(t, "SPOOR_CLUSTER_KILLS", 10, 500)
 	g := startGroup(t, "--memory", "32MiB", "--flush-rows", "1500")
 	book, r := newLedger(), rand.New(rand.NewPCG(2, uint64(kills)))
@@ -274,9 +274,9 @@ func TestAKilledClusterHasEverythingThatItAcknowledgedOnce(t *testing.T) {
 	t.Logf("%d kills, %d of them of all nodes, %d events acknowledged, 0 lost, 0 twice; writes again after %s at most", kills, all, len(book.acked), longest.Round(time.Millisecond))
 }
 
-// TestARollingRestartLosesNothingAndHardlyStopsWrites stops one node after the other as an
+// TestFault_ARollingRestartLosesNothingAndHardlyStopsWrites stops one node after the other as an
 // upgrade does; a leader hands the lead over before it goes.
-func TestARollingRestartLosesNothingAndHardlyStopsWrites(t *testing.T) {
+func TestFault_ARollingRestartLosesNothingAndHardlyStopsWrites(t *testing.T) {
 	g := startGroup(t, "--memory", "32MiB")
 	book, r := newLedger(), rand.New(rand.NewPCG(3, 0))
 	next, probe := make([]int, 2), 0
@@ -312,7 +312,7 @@ func TestARollingRestartLosesNothingAndHardlyStopsWrites(t *testing.T) {
 	t.Logf("3 restarts, %d events acknowledged, 0 lost; writes waited %s at most", len(book.acked), longest.Round(time.Millisecond))
 }
 
-func TestWhoDoesNotBelongToTheClusterIsRefused(t *testing.T) {
+func TestFault_WhoDoesNotBelongToTheClusterIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	data := func(name string) string { return filepath.Join(dir, name) }
 	const key = "an-admin-key-0123456789"
@@ -363,7 +363,7 @@ func (p *process) clusterNodes(key string) []clusterNode {
 	return s.Nodes
 }
 
-func TestANodeWhoseClusterIsLostIsRecoveredWithEverythingInItsLog(t *testing.T) {
+func TestFault_ANodeWhoseClusterIsLostIsRecoveredWithEverythingInItsLog(t *testing.T) {
 	g := startGroup(t)
 	book := newLedger()
 	for i := range 20 {

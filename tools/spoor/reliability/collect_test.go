@@ -12,13 +12,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/internal/testenv"
 	"spoor/server/delivery/kafka/kafkatest"
 	"spoor/server/ingestion/collect/collecttest"
 )
 
-// TestKilledCollectorsKafkaAndServerChangeNothing sends the same traffic to a server, and through two collectors and a real Kafka to another one.
+// TestIntegration_KilledCollectorsKafkaAndServerChangeNothing sends the same traffic to a server, and through two collectors and a real Kafka to another one.
 // On the second way, everything is killed in turn. In the end, both servers have the same people and give the same results.
-func TestKilledCollectorsKafkaAndServerChangeNothing(t *testing.T) {
+func TestIntegration_KilledCollectorsKafkaAndServerChangeNothing(t *testing.T) {
 	kills := number(t, "SPOOR_COLLECTOR_KILLS", 4, 80)
 	const requestsPerKill = 250
 	dir := t.TempDir()
@@ -43,7 +44,7 @@ func TestKilledCollectorsKafkaAndServerChangeNothing(t *testing.T) {
 	}
 	collectors := []*process{startCollector(0), startCollector(1)}
 
-	seed := uint64(time.Now().UnixNano())
+	seed := testenv.Seed(t)
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	kill := func(part int) (restart func()) {
@@ -87,9 +88,9 @@ func TestKilledCollectorsKafkaAndServerChangeNothing(t *testing.T) {
 	collecttest.RequireSameKnowledge(t, direct.url(), server.url(), time.Minute)
 }
 
-// TestGrowingChangesNoResult moves a running system from one node to three, and then behind collectors and Kafka, as docs/operate/scale.md says. All
+// TestIntegration_GrowingChangesNoResult moves a running system from one node to three, and then behind collectors and Kafka, as docs/operate/scale.md says. All
 // the time, the same traffic goes to a server that stays as it is, and at each step both give the same results.
-func TestGrowingChangesNoResult(t *testing.T) {
+func TestIntegration_GrowingChangesNoResult(t *testing.T) {
 	dir := t.TempDir()
 	broker := kafkatest.Start(t, filepath.Join(dir, "kafka"))
 	control := serve(t, "--data", filepath.Join(dir, "control"))
@@ -107,7 +108,7 @@ func TestGrowingChangesNoResult(t *testing.T) {
 	var entries atomic.Pointer[[]string] // where SDKs send to
 	entries.Store(&[]string{url(clients[0])})
 
-	requests := collecttest.Traffic(rand.New(rand.NewPCG(5, uint64(time.Now().UnixNano()))), 6000)
+	requests := collecttest.Traffic(rand.New(rand.NewPCG(5, testenv.Seed(t))), 6000)
 	sent := 0
 	send := func() {
 		r := requests[sent]

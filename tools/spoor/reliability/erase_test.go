@@ -58,9 +58,9 @@ func (l *eraseLedger) check(p *process) {
 	}
 }
 
-// TestAKilledServerBringsNobodyBackWhoWasErased kills a server with SIGKILL at random
+// TestFault_AKilledServerBringsNobodyBackWhoWasErased kills a server with SIGKILL at random
 // moments while users send, others are erased, and flushes and compactions are under way.
-func TestAKilledServerBringsNobodyBackWhoWasErased(t *testing.T) {
+func TestFault_AKilledServerBringsNobodyBackWhoWasErased(t *testing.T) {
 	kills := number(t, "SPOOR_KILLS", 8, 200)
 	dir := filepath.Join(t.TempDir(), "data")
 	args := []string{"--data", dir, "--memory", "32MiB", "--flush-rows", "1500"}

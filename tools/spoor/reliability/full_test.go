@@ -55,9 +55,9 @@ func large(r *rand.Rand, n int) numbered {
 	return e
 }
 
-// TestAFullDiskRefusesWritesServesReadsAndResumesByItself fills the disk below a
+// TestFault_AFullDiskRefusesWritesServesReadsAndResumesByItself fills the disk below a
 // server until it answers 507, and makes space again.
-func TestAFullDiskRefusesWritesServesReadsAndResumesByItself(t *testing.T) {
+func TestFault_AFullDiskRefusesWritesServesReadsAndResumesByItself(t *testing.T) {
 	disk := smallDisk(t, 160<<20)
 	dir := filepath.Join(disk, "data")
 	args := []string{"--data", dir, "--memory", "32MiB", "--flush-rows", "200"}

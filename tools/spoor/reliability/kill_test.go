@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestAKilledServerHasEverythingThatItAcknowledgedOnce kills a server with SIGKILL at
+// TestFault_AKilledServerHasEverythingThatItAcknowledgedOnce kills a server with SIGKILL at
 // random moments while four writers send and flushes and compactions are under way.
-func TestAKilledServerHasEverythingThatItAcknowledgedOnce(t *testing.T) {
+func TestFault_AKilledServerHasEverythingThatItAcknowledgedOnce(t *testing.T) {
 	kills := number(t, "SPOOR_KILLS", 20, 1000)
 	dir := filepath.Join(t.TempDir(), "data")
 	args := []string{"--data", dir, "--memory", "32MiB", "--flush-rows", "1500"}

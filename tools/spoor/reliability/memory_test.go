@@ -48,8 +48,8 @@ func smallMemory(t *testing.T) (procs string, killed func() bool) {
 	}
 }
 
-// TestAServerIn512MiBIsSlowerAndNeverKilled loads, asks, compacts and restarts.
-func TestAServerIn512MiBIsSlowerAndNeverKilled(t *testing.T) {
+// TestFault_AServerIn512MiBIsSlowerAndNeverKilled loads, asks, compacts and restarts.
+func TestFault_AServerIn512MiBIsSlowerAndNeverKilled(t *testing.T) {
 	procs, killed := smallMemory(t)
 	events := number(t, "SPOOR_MEMORY_EVENTS", 300_000, 10_000_000)
 	dir := filepath.Join(t.TempDir(), "data")

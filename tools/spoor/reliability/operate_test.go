@@ -44,9 +44,9 @@ func answers(p *process) (all []string) {
 	return all
 }
 
-// TestABackupThatIsTakenUnderLoadAnswersTheSameWhenItIsRestored takes backups over
+// TestFault_ABackupThatIsTakenUnderLoadAnswersTheSameWhenItIsRestored takes backups over
 // HTTP while events come in, and restores the last, which was taken in quiet.
-func TestABackupThatIsTakenUnderLoadAnswersTheSameWhenItIsRestored(t *testing.T) {
+func TestFault_ABackupThatIsTakenUnderLoadAnswersTheSameWhenItIsRestored(t *testing.T) {
 	tmp := t.TempDir()
 	backups, data := filepath.Join(tmp, "backups"), filepath.Join(tmp, "data")
 	p := serve(t, "--data", data, "--backup-dir", backups, "--memory", "32MiB", "--flush-rows", "2000")
@@ -90,9 +90,9 @@ func TestABackupThatIsTakenUnderLoadAnswersTheSameWhenItIsRestored(t *testing.T)
 	p.stop()
 }
 
-// TestADamagedDirectoryIsRefusedByNameAtTheStart flips a byte of each file type below a
+// TestFault_ADamagedDirectoryIsRefusedByNameAtTheStart flips a byte of each file type below a
 // server that has ended. Package cluster/datadir does so at many more places, without a process.
-func TestADamagedDirectoryIsRefusedByNameAtTheStart(t *testing.T) {
+func TestFault_ADamagedDirectoryIsRefusedByNameAtTheStart(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "data")
 	p := serve(t, "--data", data)
 	book := newLedger()
@@ -134,8 +134,8 @@ func TestADamagedDirectoryIsRefusedByNameAtTheStart(t *testing.T) {
 	t.Logf("%d of %d refused", refused, refused)
 }
 
-// TestADamagedNodeReceivesTheStoreOfAnotherOne flips a byte of each file type that a start reads, below a node that was killed.
-func TestADamagedNodeReceivesTheStoreOfAnotherOne(t *testing.T) {
+// TestFault_ADamagedNodeReceivesTheStoreOfAnotherOne flips a byte of each file type that a start reads, below a node that was killed.
+func TestFault_ADamagedNodeReceivesTheStoreOfAnotherOne(t *testing.T) {
 	g := startGroup(t)
 	book := newLedger()
 	fill(t, g.at(1), book, 0, 3000)
@@ -183,8 +183,8 @@ func TestADamagedNodeReceivesTheStoreOfAnotherOne(t *testing.T) {
 	verifies(t, g.data(1))
 }
 
-// TestANodeThatMeetsDamageWhileItLooksForDuplicatesRepairsItself overwrites the inner bytes of a segment, which a start does not read.
-func TestANodeThatMeetsDamageWhileItLooksForDuplicatesRepairsItself(t *testing.T) {
+// TestFault_ANodeThatMeetsDamageWhileItLooksForDuplicatesRepairsItself overwrites the inner bytes of a segment, which a start does not read.
+func TestFault_ANodeThatMeetsDamageWhileItLooksForDuplicatesRepairsItself(t *testing.T) {
 	g := startGroup(t)
 	book := newLedger()
 	fill(t, g.at(0), book, 0, 3000)
@@ -221,9 +221,9 @@ func TestANodeThatMeetsDamageWhileItLooksForDuplicatesRepairsItself(t *testing.T
 	verifies(t, g.data(1))
 }
 
-// TestTinyInsertsNeverMakeManyFiles sends one event per request, for days that come
+// TestFault_TinyInsertsNeverMakeManyFiles sends one event per request, for days that come
 // in any order, to a server that flushes every 25 rows.
-func TestTinyInsertsNeverMakeManyFiles(t *testing.T) {
+func TestFault_TinyInsertsNeverMakeManyFiles(t *testing.T) {
 	const requests, maxFiles = 6000, 60
 	data := filepath.Join(t.TempDir(), "data")
 	p := serve(t, "--data", data, "--flush-rows", "25", "--memory", "32MiB")

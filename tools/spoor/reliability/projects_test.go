@@ -24,8 +24,8 @@ func (p *process) request(method, path, body string) (status int) {
 	return response.StatusCode
 }
 
-// TestAProjectOfAClusterLosesNothingWithItsLeader writes to a project on all nodes, kills the one that leads, and deletes the project.
-func TestAProjectOfAClusterLosesNothingWithItsLeader(t *testing.T) {
+// TestFault_AProjectOfAClusterLosesNothingWithItsLeader writes to a project on all nodes, kills the one that leads, and deletes the project.
+func TestFault_AProjectOfAClusterLosesNothingWithItsLeader(t *testing.T) {
 	g := startGroup(t)
 	running := func() (up []int) {
 		for i := range g.nodes {

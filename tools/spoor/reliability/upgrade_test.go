@@ -115,7 +115,7 @@ func request(t testing.TB, method, url string) *http.Request {
 	return r
 }
 
-func TestTheDataOfEveryEarlierReleaseOpensAndAnswersAsItDid(t *testing.T) {
+func TestIntegration_TheDataOfEveryEarlierReleaseOpensAndAnswersAsItDid(t *testing.T) {
 	if *release != "" {
 		makeRelease(t, *release)
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"spoor/internal/testenv"
 )
 
 // Broker is a Kafka of one broker, which is its own controller.
@@ -49,7 +51,7 @@ func Start(t testing.TB, dir string) *Broker {
 	t.Helper()
 	b := &Broker{t: t, dir: dir, classes: find()}
 	if b.classes == "" {
-		t.Skip("Kafka or Java not found: run make kafka, or set SPOOR_KAFKA_DIR")
+		testenv.Missing(t, "Kafka or Java not found: run make kafka, or set SPOOR_KAFKA_DIR")
 	}
 	port, controller := freePort(t), freePort(t)
 	b.Address = fmt.Sprintf("127.0.0.1:%d", port)

@@ -37,7 +37,7 @@ func needChrome(t *testing.T) string {
 		chromium.path = findChrome()
 	})
 	if chromium.path == "" {
-		t.Skip("the clients of browsers are tested in jsdom alone: " + chromium.why)
+		missing(t, "the clients of browsers are tested in jsdom alone: "+chromium.why)
 	}
 	return chromium.path
 }

@@ -20,7 +20,7 @@ func TestTheChurnExampleWritesWhatItPredicts(t *testing.T) {
 	packages := filepath.Join(example, "requirements.txt")
 	for _, install := range [][]string{{"python3", "-m", "venv", dir}, {interpreter, "-m", "pip", "install", "--quiet", "-r", packages}} {
 		if out, err := exec.Command(install[0], install[1:]...).CombinedOutput(); err != nil {
-			t.Skipf("the example is not tested: %v: %s", err, out)
+			missing(t, "the example is not tested:", err, string(out))
 		}
 	}
 	s := &server{dir: t.TempDir()}

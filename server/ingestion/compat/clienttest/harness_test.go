@@ -261,3 +261,12 @@ func (p *proxy) statuses() (out []int) {
 	}
 	return out
 }
+
+// missing ends a test whose client cannot be installed. In CI, the test fails, because nobody would notice a skip.
+func missing(t *testing.T, reason ...any) {
+	t.Helper()
+	if os.Getenv("CI") != "" {
+		t.Fatal(reason...)
+	}
+	t.Skip(reason...)
+}

@@ -85,7 +85,7 @@ func (l *language) test(t *testing.T, version, tested string) (versions string) 
 		versions, err = l.installIn(t.Context(), dir, version == "latest")
 		if err != nil {
 			fmt.Printf("The %s clients for %s are not tested: %v\n", version, l.name, err)
-			t.Skip(err)
+			missing(t, err)
 		}
 		fmt.Printf("The %s clients for %s: %s\n", version, l.name, versions)
 		if versions == tested {

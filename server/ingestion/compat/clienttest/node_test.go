@@ -26,7 +26,7 @@ func needNode(t *testing.T) {
 		}
 	})
 	if spoor.npmIs != "" {
-		t.Skip("the clients of npm are not tested: " + spoor.npmIs)
+		missing(t, "the clients of npm are not tested: "+spoor.npmIs)
 	}
 	spoor.start(t)
 	t.Parallel()

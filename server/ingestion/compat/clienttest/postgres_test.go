@@ -77,7 +77,7 @@ func postgresBin(t *testing.T) string {
 	}
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
 	if len(found) == 0 {
-		t.Skip("PostgreSQL is not installed")
+		missing(t, "PostgreSQL is not installed")
 	}
 	return filepath.Dir(slices.Max(found))
 }

@@ -16,7 +16,7 @@ func TestPostHogPythonDeliversEveryEventOnce(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	if _, err := python.installIn(t.Context(), dir, false); err != nil {
-		t.Skip("posthog-python is not tested:", err)
+		missing(t, "posthog-python is not tested:", err)
 	}
 	interpreter := filepath.Join(dir, "bin", "python")
 	spoor.start(t)
