@@ -151,8 +151,8 @@ func (db *DB) writeBackup(ctx context.Context, dst vfs.FS, dir string, origin ba
 			return nil, err
 		}
 	}
-	if m.Letters.Name != "" {
-		if err := c.prefix(ctx, m.Letters.Name, pinned.letters, m.Letters.Bytes); err != nil {
+	if m.DeadLetters.Name != "" {
+		if err := c.prefix(ctx, m.DeadLetters.Name, pinned.deadLetters, m.DeadLetters.Bytes); err != nil {
 			return nil, err
 		}
 	}
@@ -565,7 +565,7 @@ func manifestFiles(m *manifest) []string {
 	for i := range m.Files {
 		names = append(names, m.Files[i].Name)
 	}
-	for _, name := range []string{m.IdentityFile, m.Traits.Name, m.Letters.Name, m.Audit.Name, m.Documents} {
+	for _, name := range []string{m.IdentityFile, m.Traits.Name, m.DeadLetters.Name, m.Audit.Name, m.Documents} {
 		if name != "" {
 			names = append(names, name)
 		}

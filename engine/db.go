@@ -406,7 +406,7 @@ func (db *DB) adopt(m *manifest) {
 	db.saved.identityFile = m.IdentityFile
 	db.saved.identityBytes = m.IdentityBytes
 	db.saved.documents = m.Documents
-	db.saved.traits, db.saved.deadLetters, db.saved.audit = m.Traits, m.Letters, m.Audit
+	db.saved.traits, db.saved.deadLetters, db.saved.audit = m.Traits, m.DeadLetters, m.Audit
 	db.saved.offloadKey = m.Cold
 	db.saved.erasedRows, db.saved.forgotten = maps.Clone(m.Erased), m.Forgotten
 	if db.saved.erasedRows == nil {
@@ -474,7 +474,7 @@ func isOrphan(name string, m *manifest) bool {
 	if strings.HasSuffix(name, vfs.TempSuffix) {
 		return true
 	}
-	if name == m.IdentityFile || name == m.Documents || name == m.Traits.Name || name == m.Letters.Name ||
+	if name == m.IdentityFile || name == m.Documents || name == m.Traits.Name || name == m.DeadLetters.Name ||
 		name == m.Audit.Name ||
 		slices.ContainsFunc(m.Files, func(f fileMeta) bool { return f.local() == name }) {
 		return false

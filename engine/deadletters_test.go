@@ -13,7 +13,7 @@ import (
 	"spoor/internal/vfs"
 )
 
-func letterEntryOf(ids ...int) []byte {
+func deadLetterEntryOf(ids ...int) []byte {
 	var encoded []byte
 	for _, id := range ids {
 		encoded = deadletter.Append(encoded, &deadletter.Letter{ID: fmt.Sprint("id", id), Name: "e", Reason: "r", Received: int64(id), Event: fmt.Appendf(nil, `{"n":%d}`, id)})
@@ -21,7 +21,7 @@ func letterEntryOf(ids ...int) []byte {
 	return DeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes}, encoded)
 }
 
-func letterIDs(t *testing.T, db *DB) (ids []string) {
+func deadLetterIDs(t *testing.T, db *DB) (ids []string) {
 	require.NoError(t, db.DeadLetters().Each(func(l *deadletter.Letter) { ids = append(ids, l.ID) }))
 	return ids
 }
@@ -35,8 +35,8 @@ func TestDeadLettersOutliveCheckpointsReplaysBackupsAndAreVerified(t *testing.T)
 		return db
 	}
 	log := [][]byte{
-		letterEntryOf(1, 2, 3), letterEntryOf(2, 4), RemoveDeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes}, []string{"id1", "nobody"}),
-		letterEntryOf(1), RemoveDeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes, Oldest: 2}, nil), letterEntryOf(5),
+		deadLetterEntryOf(1, 2, 3), deadLetterEntryOf(2, 4), RemoveDeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes}, []string{"id1", "nobody"}),
+		deadLetterEntryOf(1), RemoveDeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes, Oldest: 2}, nil), deadLetterEntryOf(5),
 	}
 	want := []string{"id2", "id3", "id4", "id1", "id5"} // id1 came back; it expires only from the front
 	for saved := range len(log) + 1 {
@@ -49,7 +49,7 @@ func TestDeadLettersOutliveCheckpointsReplaysBackupsAndAreVerified(t *testing.T)
 			}
 			require.NoError(t, db.Apply(uint64(i+1), entry).Err)
 		}
-		require.Equal(t, want, letterIDs(t, db))
+		require.Equal(t, want, deadLetterIDs(t, db))
 		before, err := db.StateHash(ctx)
 		require.NoError(t, err)
 		require.NoError(t, db.Close())
@@ -60,14 +60,14 @@ func TestDeadLettersOutliveCheckpointsReplaysBackupsAndAreVerified(t *testing.T)
 		}
 		after, err := db.StateHash(ctx)
 		require.NoError(t, err)
-		require.Equal(t, before.Letters, after.Letters, "saved at %d", saved)
+		require.Equal(t, before.DeadLetters, after.DeadLetters, "saved at %d", saved)
 		_, err = db.Backup(ctx, fsys, dir+"-backup", nil)
 		require.NoError(t, err)
 		require.NoError(t, db.Close())
 		_, err = Restore(ctx, fsys, dir+"-backup", fsys, dir+"-back", nil)
 		require.NoError(t, err)
 		db = open(dir + "-back")
-		require.Equal(t, want, letterIDs(t, db))
+		require.Equal(t, want, deadLetterIDs(t, db))
 		file := db.saved.deadLetters
 		require.NoError(t, db.Close())
 
@@ -89,11 +89,11 @@ func TestAnEntryOfLettersThatIsCutOffIsAnError(t *testing.T) {
 	db, err := Open("store", Options{FS: vfs.NewMem(), ManualCompaction: true, OnFatal: func(err error) { fatal = err }})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, db.Close()) }()
-	entry := letterEntryOf(1, 2)
+	entry := deadLetterEntryOf(1, 2)
 	err = db.Apply(1, entry[:len(entry)-1]).Err
 	require.ErrorIs(t, err, ErrEntry)
 	require.ErrorIs(t, fatal, ErrEntry)
-	require.Empty(t, letterIDs(t, db))
+	require.Empty(t, deadLetterIDs(t, db))
 }
 
 func TestFault_AfterAPowerCutAtAnyCallTheLogCompletesTheLetters(t *testing.T) {
@@ -104,7 +104,7 @@ func TestFault_AfterAPowerCutAtAnyCallTheLogCompletesTheLetters(t *testing.T) {
 		if i%4 == 3 {
 			log = append(log, RemoveDeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes}, []string{fmt.Sprint("id", i/2)}))
 		} else {
-			log = append(log, letterEntryOf(i, i+100))
+			log = append(log, deadLetterEntryOf(i, i+100))
 		}
 	}
 	images := 0
@@ -136,10 +136,10 @@ func TestFault_AfterAPowerCutAtAnyCallTheLogCompletesTheLetters(t *testing.T) {
 			}
 			var want []string
 			require.NoError(t, whole.Each(func(l *deadletter.Letter) { want = append(want, l.ID) }))
-			require.Equal(t, want, letterIDs(t, db))
+			require.Equal(t, want, deadLetterIDs(t, db))
 			_, err = db.Checkpoint(ctx)
 			require.NoError(t, err)
-			require.Equal(t, want, letterIDs(t, db), "each is read from the file, and has its checksum")
+			require.Equal(t, want, deadLetterIDs(t, db), "each is read from the file, and has its checksum")
 			require.NoError(t, db.Close())
 		}})
 		db, err := Open("store", Options{FS: fs, ManualCompaction: true})

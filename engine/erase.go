@@ -97,11 +97,11 @@ func (db *DB) applyErase(index uint64, body []byte) (Result, error) {
 			return Result{}, err
 		}
 	}
-	taken, err := r.Letters(e.User, e.Anons)
+	taken, err := r.DeadLetters(e.User, e.Anons)
 	if err != nil {
 		return Result{}, err
 	}
-	if rec.Letters, err = db.state().deadLetters.Erase(index, 0,
+	if rec.DeadLetters, err = db.state().deadLetters.Erase(index, 0,
 		func(l *deadletter.Letter) bool { return taken(l.Event) }); err != nil {
 		return Result{}, err
 	}

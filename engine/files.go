@@ -58,7 +58,7 @@ type manifest struct {
 	// Traits names the file of traits and its valid size.
 	Traits person.TraitFile `json:"traits,omitzero"`
 	// Letters names the file of dead letters and its valid size.
-	Letters deadletter.File `json:"letters,omitzero"`
+	DeadLetters deadletter.File `json:"letters,omitzero"`
 	// Audit names the file of the audit log and its valid size.
 	Audit audit.File `json:"audit,omitzero"`
 	// DedupeKey is the store's secret, see idKey.

@@ -309,11 +309,11 @@ func (db *DB) commit(e edit, install func()) error {
 		return err
 	}
 	db.saved.strays = append(db.saved.strays, oldDocs)
-	oldLetters, err := db.saveDeadLetters()
+	oldDeadLetters, err := db.saveDeadLetters()
 	if err != nil {
 		return err
 	}
-	db.saved.strays = append(db.saved.strays, oldLetters)
+	db.saved.strays = append(db.saved.strays, oldDeadLetters)
 	oldAudit, err := db.saveAudit()
 	if err != nil {
 		return err
@@ -329,7 +329,7 @@ func (db *DB) commit(e edit, install func()) error {
 		Applied: applied, LastReceived: db.progress.lastReceived.Load(), MaxTime: db.progress.maxTime.Load(),
 		NextFile:     db.saved.nextFile.Load(),
 		IdentityFile: db.saved.identityFile, IdentityBytes: db.saved.identityBytes, Documents: db.saved.documents,
-		Traits: db.saved.traits, Letters: db.saved.deadLetters, Audit: db.saved.audit,
+		Traits: db.saved.traits, DeadLetters: db.saved.deadLetters, Audit: db.saved.audit,
 		DedupeKey: db.state().idKey.Bytes(), Erased: erased, Forgotten: db.saved.forgotten, Cold: db.saved.offloadKey,
 	}
 	if e.forget {

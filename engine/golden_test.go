@@ -65,7 +65,7 @@ func goldenLog(t *testing.T) [][]byte {
 	}
 	retention, err := RetentionEntry(&erasure.Retention{Events: map[string]int{"old": 30}}, time.UnixMicro(may1))
 	require.NoError(t, err)
-	letter := deadletter.Append(nil, &deadletter.Letter{ID: "bad", Name: "view", Reason: "type", Path: "properties.price", Version: 2, Received: may1, Event: []byte(`{"eventId":"bad","eventName":"view","userId":"u9"}`)})
+	deadLetter := deadletter.Append(nil, &deadletter.Letter{ID: "bad", Name: "view", Reason: "type", Path: "properties.price", Version: 2, Received: may1, Event: []byte(`{"eventId":"bad","eventName":"view","userId":"u9"}`)})
 	return [][]byte{
 		events(may1+1_000_000,
 			`{"eventId":"3b5c1d58-6f6c-4c3e-9d0b-0d8f0d3f9a01","eventName":"view","userId":"u1","anonymousId":"a1","timestamp":"2026-05-01T00:00:00.001Z","properties":{"price":1.5,"sku":"red","deep":{"list":[1,"x",null]}}}`,
@@ -77,7 +77,7 @@ func goldenLog(t *testing.T) [][]byte {
 		events(may1+2_500_000, `{"eventId":"3b5c1d58-6f6c-4c3e-9d0b-0d8f0d3f9a04","eventName":"view","userId":"leaver","anonymousId":"a9","timestamp":"2026-05-02T10:00:00Z"}`),
 		erase(&erasure.Request{ID: "er-1", Kind: erasure.Person, User: "leaver", Reference: "ticket 1", At: may1}),
 		erase(&erasure.Request{ID: "er-2", Kind: erasure.Field, Fields: []string{"context.os"}, At: may1}),
-		DeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes}, letter),
+		DeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes}, deadLetter),
 		retention,
 		PutEntry("query", "checkout", []byte("funnel view -> buy within 1d")),
 		IdentifyEntry(person.IdentifyCall{UserID: []byte("u2"), AnonymousID: []byte("a2"), Time: may1}),

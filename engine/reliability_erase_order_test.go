@@ -385,8 +385,8 @@ func TestFault_ADiskThatWasFullWhileErasingKeepsNoFileThatNoManifestNames(t *tes
 		s.batch([]testEvent{{id: "1", name: "e", user: "secret-user", s: "secret", time: scriptStart}, {id: "2", name: "e", user: "u2", time: scriptStart}})
 		s.entries = append(s.entries, identifyEntry("secret-user", "secret-phone", 1, `{"email":"secret-mail"}`))
 		s.batch([]testEvent{{id: "3", name: "e", user: "secret-user", s: "secret", time: scriptStart}})
-		letter := &deadletter.Letter{ID: "x", Name: "e", Reason: "schema", Event: []byte(`{"eventName":"e","userId":"secret-user"}`)}
-		s.entries = append(s.entries, logEntry{data: DeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes}, deadletter.Append(nil, letter))})
+		deadLetter := &deadletter.Letter{ID: "x", Name: "e", Reason: "schema", Event: []byte(`{"eventName":"e","userId":"secret-user"}`)}
+		s.entries = append(s.entries, logEntry{data: DeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes}, deadletter.Append(nil, deadLetter))})
 		for i := range s.entries {
 			applyEntry(db, s.entries, i)
 			if i%2 == 1 {

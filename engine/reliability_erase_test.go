@@ -491,12 +491,12 @@ func TestNoByteOfAnErasedPersonIsLeftAfterCompaction(t *testing.T) {
 	s.entries = append(s.entries, identifyEntry("secret-user", "secret-phone", 1, `{"email":"secret-mail"}`))
 	data, err := EraseEntry(&erasure.Request{ID: "er1", Kind: erasure.Person, User: "secret-user", Reference: "ticket 7"})
 	require.NoError(t, err)
-	letter := func(id, ids string) logEntry {
+	deadLetter := func(id, ids string) logEntry {
 		l := &deadletter.Letter{ID: id, Name: "e", Reason: "schema", Event: []byte(`{"eventId":"` + id + `","eventName":"e",` + ids + `}`)}
 		return logEntry{data: DeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes}, deadletter.Append(nil, l))}
 	}
-	s.entries = slices.Insert(s.entries, 20, letter("x1", `"userId":"secret-user"`), letter("x2", `"anonymousId":"secret-phone"`), letter("x3", `"userId":"other"`))
-	s.entries = append(s.entries, logEntry{data: data}, letter("x4", `"anonymousId":"secret-device"`), letter("x5", `"anonymousId":"other"`))
+	s.entries = slices.Insert(s.entries, 20, deadLetter("x1", `"userId":"secret-user"`), deadLetter("x2", `"anonymousId":"secret-phone"`), deadLetter("x3", `"userId":"other"`))
+	s.entries = append(s.entries, logEntry{data: data}, deadLetter("x4", `"anonymousId":"secret-device"`), deadLetter("x5", `"anonymousId":"other"`))
 	for i := range s.entries[:24] {
 		applyEntry(db, s.entries, i)
 	}
@@ -514,7 +514,7 @@ func TestNoByteOfAnErasedPersonIsLeftAfterCompaction(t *testing.T) {
 	records, err := db.Erasures()
 	require.NoError(t, err)
 	require.Equal(t, EraseStatus{Rows: 20, Erased: true}, db.EraseStatus(&records[0]))
-	require.Equal(t, 2, records[0].Letters)
+	require.Equal(t, 2, records[0].DeadLetters)
 	require.Empty(t, records[0].User)
 	require.NoError(t, db.Close())
 	require.NoError(t, memStore(t, mem, Options{}).Close())

@@ -130,7 +130,7 @@ func (db *DB) hold() (s *Snapshot, m *manifest, err error) {
 func stateSizes(fsys vfs.FS, dir string, m *manifest) (map[string]int64, error) {
 	sizes := map[string]int64{
 		m.IdentityFile: m.IdentityBytes, m.Traits.Name: m.Traits.Bytes,
-		m.Letters.Name: m.Letters.Bytes, m.Audit.Name: m.Audit.Bytes,
+		m.DeadLetters.Name: m.DeadLetters.Bytes, m.Audit.Name: m.Audit.Bytes,
 	}
 	if m.Documents != "" {
 		info, err := fsys.Stat(path.Join(dir, m.Documents))
@@ -354,7 +354,7 @@ func (s *Staged) open(ctx context.Context, db *DB, dir string) error {
 		m.Files[i].Name = own[m.Files[i].Name]
 	}
 	m.IdentityFile, m.Traits.Name = own[m.IdentityFile], own[m.Traits.Name]
-	m.Letters.Name, m.Audit.Name = own[m.Letters.Name], own[m.Audit.Name]
+	m.DeadLetters.Name, m.Audit.Name = own[m.DeadLetters.Name], own[m.Audit.Name]
 	m.Documents = own[m.Documents]
 	m.Backup = nil
 	var err error

@@ -351,10 +351,10 @@ func (db *DB) saveDeadLetters() (old string, err error) {
 
 // loadLetters opens the dead letters of a manifest.
 func loadDeadLetters(fsys vfs.FS, dir string, m *manifest) (*deadletter.Store, error) {
-	if m.Letters.Name == "" {
+	if m.DeadLetters.Name == "" {
 		return deadletter.New(), nil
 	}
-	return deadletter.Load(fsys, dir, m.Letters)
+	return deadletter.Load(fsys, dir, m.DeadLetters)
 }
 
 // Consent returns a person's consent for a purpose. known is false if there is none. It resolves

@@ -59,11 +59,11 @@ type StateHash struct {
 	Days         []DayHash `json:"days"` // ascending
 	// Identity covers all ids and their persons, Traits the traits of all persons and the calls
 	// that set them.
-	Identity  Hash `json:"persons"`
-	Traits    Hash `json:"traits"`
-	Documents Hash `json:"documents"`
-	Letters   Hash `json:"dead_letters"`
-	Audit     Hash `json:"audit"`
+	Identity    Hash `json:"persons"`
+	Traits      Hash `json:"traits"`
+	Documents   Hash `json:"documents"`
+	DeadLetters Hash `json:"dead_letters"`
+	Audit       Hash `json:"audit"`
 }
 
 // SumDays hashes the rows of segments by day.

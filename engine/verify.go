@@ -100,12 +100,12 @@ func Verify(ctx context.Context, fsys vfs.FS, dir string, progress Progress) (*R
 			c.report.problem(m.Traits.Name, "%v", err)
 		}
 	}
-	if m.Letters.Name != "" {
-		if c.letters, err = fsys.Open(path.Join(dir, m.Letters.Name)); err != nil {
-			c.report.problem(m.Letters.Name, "%v", err)
-			c.letters = nil
+	if m.DeadLetters.Name != "" {
+		if c.deadLetters, err = fsys.Open(path.Join(dir, m.DeadLetters.Name)); err != nil {
+			c.report.problem(m.DeadLetters.Name, "%v", err)
+			c.deadLetters = nil
 		} else {
-			defer func() { _ = c.letters.Close() }()
+			defer func() { _ = c.deadLetters.Close() }()
 		}
 	}
 	if m.Audit.Name != "" {
@@ -141,25 +141,25 @@ func (db *DB) Verify(ctx context.Context, progress Progress) (*Report, error) {
 	c.m = m
 	c.docs = pinned.docs
 	c.traits = pinned.traits
-	c.letters, c.audit = pinned.letters, pinned.audit
+	c.deadLetters, c.audit = pinned.deadLetters, pinned.audit
 	c.key, c.filters = pinned.live.idKey, pinned.live.filters
 	return c.run(ctx)
 }
 
 // pin is a manifest with its files, which are kept while it is held.
 type pin struct {
-	db      *DB
-	live    *state
-	files   *version
-	docs    []byte
-	traits  []byte   // a checkpoint may replace the file
-	letters vfs.File // as well
-	audit   vfs.File // as well
+	db          *DB
+	live        *state
+	files       *version
+	docs        []byte
+	traits      []byte   // a checkpoint may replace the file
+	deadLetters vfs.File // as well
+	audit       vfs.File // as well
 }
 
 func (p *pin) release() {
-	if p.letters != nil {
-		_ = p.letters.Close()
+	if p.deadLetters != nil {
+		_ = p.deadLetters.Close()
 	}
 	if p.audit != nil {
 		_ = p.audit.Close()
@@ -191,9 +191,9 @@ func (db *DB) pin() (p *pin, m *manifest, err error) {
 			return p, nil, err
 		}
 	}
-	if m.Letters.Name != "" {
-		if p.letters, err = db.fs.Open(db.pathOf(m.Letters.Name)); err != nil {
-			p.letters = nil
+	if m.DeadLetters.Name != "" {
+		if p.deadLetters, err = db.fs.Open(db.pathOf(m.DeadLetters.Name)); err != nil {
+			p.deadLetters = nil
 			return p, nil, err
 		}
 	}
@@ -218,21 +218,21 @@ func (db *DB) pin() (p *pin, m *manifest, err error) {
 
 // checker verifies a store.
 type checker struct {
-	db       *DB              // nil if no process has the store open
-	cold     map[string]*file // offloaded files of db, by name
-	fsys     vfs.FS
-	dir      string
-	m        *manifest
-	key      idKey
-	docs     []byte
-	docsErr  error
-	traits   []byte
-	letters  vfs.File       // nil if there are none, or they cannot be opened
-	audit    vfs.File       // the same for the audit log
-	filters  *index.Filters // nil if they are not checked
-	covered  uint64         // log index up to which ids are in filters
-	progress Progress
-	report   *Report
+	db          *DB              // nil if no process has the store open
+	cold        map[string]*file // offloaded files of db, by name
+	fsys        vfs.FS
+	dir         string
+	m           *manifest
+	key         idKey
+	docs        []byte
+	docsErr     error
+	traits      []byte
+	deadLetters vfs.File       // nil if there are none, or they cannot be opened
+	audit       vfs.File       // the same for the audit log
+	filters     *index.Filters // nil if they are not checked
+	covered     uint64         // log index up to which ids are in filters
+	progress    Progress
+	report      *Report
 
 	identity    *person.Graph // nil if its file is corrupt
 	expired     *erasure.Set  // its cutoffs tell which events do not count, and may be stored again
@@ -275,7 +275,7 @@ func (c *checker) orphans() {
 func (c *checker) run(ctx context.Context) (*Report, error) {
 	r, m := c.report, c.m
 	r.AppliedIndex, r.Files = m.Applied, len(m.Files)
-	c.total = m.IdentityBytes + m.Traits.Bytes + m.Letters.Bytes + m.Audit.Bytes
+	c.total = m.IdentityBytes + m.Traits.Bytes + m.DeadLetters.Bytes + m.Audit.Bytes
 	for i := range m.Files {
 		c.total += m.Files[i].Bytes
 	}
@@ -343,11 +343,11 @@ func (c *checker) checkIdentity() {
 }
 
 func (c *checker) checkDocuments() {
-	if c.letters != nil {
-		if err := deadletter.Check(c.letters, c.m.Letters.Bytes); err != nil {
-			c.report.problem(c.m.Letters.Name, "%v", err)
+	if c.deadLetters != nil {
+		if err := deadletter.Check(c.deadLetters, c.m.DeadLetters.Bytes); err != nil {
+			c.report.problem(c.m.DeadLetters.Name, "%v", err)
 		} else {
-			c.step(c.m.Letters.Bytes)
+			c.step(c.m.DeadLetters.Bytes)
 		}
 	}
 	if c.audit != nil {

@@ -359,7 +359,7 @@ func (v *View) hash(ctx context.Context, l *state, out *StateHash) (err error) {
 // hash computes the hashes of the rest of the state.
 func (l *state) hash(out *StateHash) {
 	out.Identity, out.Traits = hashPersons(l.identity), hashTraits(l.traits)
-	out.Documents, out.Letters = hashDocuments(l.docs), hashDeadLetters(l.deadLetters)
+	out.Documents, out.DeadLetters = hashDocuments(l.docs), hashDeadLetters(l.deadLetters)
 	out.Audit = hashAudit(l.audit)
 }
 

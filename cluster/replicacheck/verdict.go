@@ -187,7 +187,7 @@ func parts(r *Result) (hashes map[string]string, events map[string]int64) {
 		hashes[name], events[name] = d.Hash.String(), d.Rows
 	}
 	hashes["persons"], hashes["traits"] = s.Identity.String(), s.Traits.String()
-	hashes["documents"], hashes["dead_letters"] = s.Documents.String(), s.Letters.String()
+	hashes["documents"], hashes["dead_letters"] = s.Documents.String(), s.DeadLetters.String()
 	hashes["audit_log"] = s.Audit.String()
 	return hashes, events
 }

@@ -82,12 +82,12 @@ func Append(dst []byte, l *Letter) []byte {
 }
 
 // Decode returns dead letters that Append has encoded.
-func Decode(encoded []byte) (letters []*Letter, err error) {
+func Decode(encoded []byte) (deadLetters []*Letter, err error) {
 	r := newReader(encoded)
 	for r.more() && r.error() == nil {
-		letters = append(letters, r.letter())
+		deadLetters = append(deadLetters, r.deadLetter())
 	}
-	return letters, r.error()
+	return deadLetters, r.error()
 }
 
 // AppendText appends the id of a dead letter to delete.
@@ -118,7 +118,7 @@ func (r *reader) error() error {
 
 func (r *reader) text() []byte { return r.Bytes(r.Count(len(r.Rest()))) }
 
-func (r *reader) letter() *Letter {
+func (r *reader) deadLetter() *Letter {
 	l := &Letter{}
 	for _, t := range []*string{&l.ID, &l.Name, &l.Source, &l.Reason, &l.Message, &l.Path} {
 		*t = string(r.text())
@@ -206,7 +206,7 @@ func (s *Store) Erase(index, since uint64, gone func(l *Letter) bool) (n int, er
 	}
 	var out []*item
 	for i := range r.places {
-		l, err := r.letter(i)
+		l, err := r.deadLetter(i)
 		if err != nil {
 			return 0, err
 		}
@@ -278,7 +278,7 @@ func (s *Store) change(index uint64, op byte, body []byte) (added []*item, n int
 // item decodes a dead letter; r holds the rest of body.
 func (r *reader) item(body []byte, index uint64) *item {
 	at := len(body) - len(r.Rest())
-	l := r.letter()
+	l := r.deadLetter()
 	encoded := body[at : len(body)-len(r.Rest())]
 	return &item{
 		id: l.ID, labels: unique.Make(labels{l.Name, l.Source, l.Reason, l.Path, l.Version}), received: l.Received,
@@ -374,7 +374,7 @@ func (s *Store) List(f Filter, after string, limit, maxBytes int) (list []*Lette
 	s.mu.RUnlock()
 	defer r.close()
 	for i := range r.places {
-		l, err := r.letter(i)
+		l, err := r.deadLetter(i)
 		if err != nil {
 			return nil, false, err
 		}
@@ -417,12 +417,12 @@ func (s *Store) listed(f Filter, after string, limit, maxBytes int) (list []*ite
 
 // Count is the number of dead letters with the same name and reason.
 type Count struct {
-	Name    string `json:"event"`
-	Reason  string `json:"reason"`
-	Path    string `json:"path,omitempty"`
-	Version int    `json:"version,omitzero"`
-	Letters int    `json:"letters"`
-	Bytes   int64  `json:"bytes"`
+	Name        string `json:"event"`
+	Reason      string `json:"reason"`
+	Path        string `json:"path,omitempty"`
+	Version     int    `json:"version,omitzero"`
+	DeadLetters int    `json:"letters"`
+	Bytes       int64  `json:"bytes"`
 }
 
 // Counts counts dead letters by name, reason, path and version, largest first.
@@ -442,7 +442,7 @@ func (s *Store) Counts(f Filter) []Count {
 			c = &kept
 			by[key] = c
 		}
-		c.Letters++
+		c.DeadLetters++
 		c.Bytes += int64(it.size)
 	}
 	out := make([]Count, 0, len(by))
@@ -450,14 +450,14 @@ func (s *Store) Counts(f Filter) []Count {
 		out = append(out, *c)
 	}
 	slices.SortFunc(out, func(a, b Count) int {
-		return cmp.Or(cmp.Compare(b.Letters, a.Letters), strings.Compare(a.Name, b.Name),
+		return cmp.Or(cmp.Compare(b.DeadLetters, a.DeadLetters), strings.Compare(a.Name, b.Name),
 			strings.Compare(a.Reason, b.Reason), strings.Compare(a.Path, b.Path), cmp.Compare(a.Version, b.Version))
 	})
 	return out
 }
 
 // Len returns the number of dead letters, their size, and when the oldest was received, or zeros.
-func (s *Store) Len() (letters int, bytes, oldest int64) {
+func (s *Store) Len() (deadLetters int, bytes, oldest int64) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, it := range s.queue {
@@ -476,7 +476,7 @@ func (s *Store) Each(f func(*Letter)) error {
 	s.mu.RUnlock()
 	defer r.close()
 	for i := range r.places {
-		l, err := r.letter(i)
+		l, err := r.deadLetter(i)
 		if err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ import (
 	"spoor/internal/vfs"
 )
 
-func letter(r *rand.Rand, id int, at int64) *Letter {
+func deadLetter(r *rand.Rand, id int, at int64) *Letter {
 	return &Letter{ID: fmt.Sprint("id", id), Name: fmt.Sprint("e", r.Intn(3)), Source: fmt.Sprint("s", r.Intn(2)), Reason: fmt.Sprint("r", r.Intn(2)), Path: fmt.Sprint("p", r.Intn(2)), Version: r.Intn(2), Received: at, Event: fmt.Appendf(nil, `{"n":%d}`, r.Intn(1000))}
 }
 
@@ -66,7 +66,7 @@ func TestTheStoreEqualsANaiveOneThroughCheckpointsAndRestarts(t *testing.T) {
 					}
 					continue
 				}
-				l := letter(r, id, int64(index))
+				l := deadLetter(r, id, int64(index))
 				body = Append(body, l)
 				if l.Index = index; at < 0 {
 					want = append(want, *l)
@@ -134,7 +134,7 @@ func TestLettersAreListedInPagesAndCounted(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	s := New()
 	for i := range 300 {
-		_, err := s.Put(uint64(i+1), Append(AppendBounds(nil, Bounds{Bytes: MaxBytes}), letter(r, i, int64(i))))
+		_, err := s.Put(uint64(i+1), Append(AppendBounds(nil, Bounds{Bytes: MaxBytes}), deadLetter(r, i, int64(i))))
 		require.NoError(t, err)
 	}
 	f := Filter{Name: "e1", Reason: "r0", From: 50, To: 250}
@@ -168,7 +168,7 @@ func TestLettersAreListedInPagesAndCounted(t *testing.T) {
 	require.Equal(t, want, got)
 	total := 0
 	for _, c := range s.Counts(f) {
-		total += c.Letters
+		total += c.DeadLetters
 	}
 	require.Equal(t, len(want), total)
 	gone, more, err := s.List(f, "nobody", 7, 1<<20)
@@ -187,7 +187,7 @@ func TestAFailedCheckpointLosesNothing(t *testing.T) {
 	require.NoError(t, mem.MkdirAll("d"))
 	s := New()
 	put := func(i int) {
-		_, err := s.Put(uint64(i), Append(AppendBounds(nil, Bounds{Bytes: MaxBytes}), letter(r, i, int64(i))))
+		_, err := s.Put(uint64(i), Append(AppendBounds(nil, Bounds{Bytes: MaxBytes}), deadLetter(r, i, int64(i))))
 		require.NoError(t, err)
 	}
 	put(1)
@@ -209,13 +209,13 @@ func FuzzLoad(f *testing.F) {
 	mem := vfs.NewMem()
 	_ = mem.MkdirAll("d")
 	s := New()
-	_, _ = s.Put(1, Append(AppendBounds(nil, Bounds{Bytes: MaxBytes}), letter(r, 1, 1)))
+	_, _ = s.Put(1, Append(AppendBounds(nil, Bounds{Bytes: MaxBytes}), deadLetter(r, 1, 1)))
 	file, _ := s.Save(mem, "d", File{}, func() string { return "x" })
 	_, _ = s.Remove(2, AppendText(AppendBounds(nil, Bounds{Bytes: MaxBytes}), "id1"))
 	_, _ = s.Save(mem, "d", file, func() string { return "x" })
 	b, _ := vfs.ReadFile(mem, "d/x")
 	f.Add(b)
-	f.Add(Append(AppendBounds(nil, Bounds{Bytes: 10}), letter(r, 1, 1)))
+	f.Add(Append(AppendBounds(nil, Bounds{Bytes: 10}), deadLetter(r, 1, 1)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		mem := vfs.NewMem()
 		require.NoError(t, mem.MkdirAll("d"))
@@ -276,7 +276,7 @@ func TestAFileWithAllLettersInOneOperationIsRead(t *testing.T) {
 	first := load(t, mem, File{"x", fileHead + frameHead + 26}) // without the removal
 	require.Equal(t, []Letter{want}, all(t, first))
 	require.Empty(t, all(t, load(t, mem, File{"x", int64(len(data))})))
-	_, err = first.Put(8, Append(AppendBounds(nil, Bounds{Bytes: MaxBytes}), letter(rand.New(rand.NewSource(1)), 2, 2)))
+	_, err = first.Put(8, Append(AppendBounds(nil, Bounds{Bytes: MaxBytes}), deadLetter(rand.New(rand.NewSource(1)), 2, 2)))
 	require.NoError(t, err)
 	f, err := first.Save(mem, "d", File{"x", fileHead + frameHead + 26}, func() string { return "y" })
 	require.NoError(t, err)
@@ -284,8 +284,8 @@ func TestAFileWithAllLettersInOneOperationIsRead(t *testing.T) {
 	require.Equal(t, all(t, first), all(t, load(t, mem, f)))
 }
 
-// manyLetters is a store of n letters of 1 KB, of which a file has all.
-func manyLetters(t testing.TB, fsys vfs.FS, n int) (*Store, File) {
+// manyDeadLetters is a store of n letters of 1 KB, of which a file has all.
+func manyDeadLetters(t testing.TB, fsys vfs.FS, n int) (*Store, File) {
 	s := New()
 	f := File{}
 	files := 0
@@ -310,7 +310,7 @@ func manyLetters(t testing.TB, fsys vfs.FS, n int) (*Store, File) {
 func TestADamagedLetterIsAnErrorAndNeverServed(t *testing.T) {
 	mem := vfs.NewMem()
 	require.NoError(t, mem.MkdirAll("d"))
-	s, f := manyLetters(t, mem, 30)
+	s, f := manyDeadLetters(t, mem, 30)
 	h, err := mem.OpenReadWrite("d/" + f.Name)
 	require.NoError(t, err)
 	it := s.queue[17]
@@ -348,7 +348,7 @@ func TestADamagedLetterIsAnErrorAndNeverServed(t *testing.T) {
 func TestLettersAreReadWhileCheckpointsReplaceTheFile(t *testing.T) {
 	mem := vfs.NewMem()
 	require.NoError(t, mem.MkdirAll("d"))
-	s, f := manyLetters(t, mem, 200)
+	s, f := manyDeadLetters(t, mem, 200)
 	done := make(chan struct{})
 	var readers sync.WaitGroup
 	for range 2 {
@@ -405,7 +405,7 @@ func TestTheIndexTakesAFractionOfTheLetters(t *testing.T) {
 		return int64(m.HeapAlloc)
 	}
 	before := heap()
-	s, f := manyLetters(t, fsys, n)
+	s, f := manyDeadLetters(t, fsys, n)
 	built := heap() - before
 	start := time.Now()
 	back := load(t, fsys, f)

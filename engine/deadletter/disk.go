@@ -100,14 +100,14 @@ func (r *reading) bytes(i int) ([]byte, error) {
 	return r.buf[:n], nil
 }
 
-// letter reads one dead letter.
-func (r *reading) letter(i int) (*Letter, error) {
+// deadLetter reads one dead letter.
+func (r *reading) deadLetter(i int) (*Letter, error) {
 	b, err := r.encoded(i)
 	if err != nil {
 		return nil, err
 	}
 	in := newReader(b)
-	l := in.letter()
+	l := in.deadLetter()
 	l.Index = r.places[i].item.index
 	return l, in.error()
 }

@@ -10,8 +10,8 @@ import (
 	"spoor/segment/batch"
 )
 
-// letter holds the fields of a dead letter that matter for deletions.
-type letter struct {
+// deadLetter holds the fields of a dead letter that matter for deletions.
+type deadLetter struct {
 	UserID      string `json:"userId"`
 	AnonymousID string `json:"anonymousId"`
 	EventName   string `json:"eventName"`
@@ -23,7 +23,7 @@ type letter struct {
 
 // IDs returns the userId and anonymousId of a dead letter's event, or nil.
 func IDs(body []byte) (userID, anonymousID []byte) {
-	var l letter
+	var l deadLetter
 	if json.Unmarshal(body, &l) != nil {
 		return nil, nil
 	}
@@ -36,11 +36,11 @@ func IDs(body []byte) (userID, anonymousID []byte) {
 	return userID, anonymousID
 }
 
-// Letters returns a function that reports whether a deletion includes a dead letter: for a person,
+// DeadLetters returns a function that reports whether a deletion includes a dead letter: for a person,
 // by ids; for a field, if the event has it. For a deletion with a condition, matching name and time
 // is sufficient, because a rejected event may lack the field in the condition. Unreadable dead
 // letters are included.
-func (r *Request) Letters(userID []byte, anonymousIDs [][]byte) (taken func(body []byte) bool, err error) {
+func (r *Request) DeadLetters(userID []byte, anonymousIDs [][]byte) (taken func(body []byte) bool, err error) {
 	switch r.Kind {
 	case Person, History, Anonymise:
 		user, anons := string(userID), make(map[string]bool, 1+len(anonymousIDs)) // a person can have very many
@@ -70,7 +70,7 @@ func (r *Request) Letters(userID []byte, anonymousIDs [][]byte) (taken func(body
 		return nil, err
 	}
 	return func(body []byte) bool {
-		var l letter
+		var l deadLetter
 		switch {
 		case json.Unmarshal(body, &l) != nil:
 			return true
@@ -86,7 +86,7 @@ func (r *Request) Letters(userID []byte, anonymousIDs [][]byte) (taken func(body
 }
 
 // has reports whether the event has a value at a column path or below it.
-func (l *letter) has(path string) bool {
+func (l *deadLetter) has(path string) bool {
 	scope, rest, _ := strings.Cut(path, ".")
 	at := l.Properties
 	if scope == "context" {

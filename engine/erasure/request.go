@@ -152,7 +152,7 @@ type Record struct {
 	Known bool `json:"known,omitzero"`
 	IDs   int  `json:"ids,omitzero"`
 	// Letters is the number of dead letters deleted with it.
-	Letters int `json:"letters,omitzero"`
+	DeadLetters int `json:"letters,omitzero"`
 	// Ordinals are those of the user's rows.
 	Ordinals []uint32 `json:"ordinals,omitempty"`
 }

@@ -6,14 +6,14 @@ import (
 
 // Item is the result for one event of a body.
 type Item struct {
-	Index    int     // index of the event in the body, from 0, without blank lines
-	Row      int     // row in the batch, or -1 if the event was rejected
-	Assigned bool    // whether it got a new eventId; see Decoder.EventID
-	ID       []byte  // eventId of a rejected event, as far as it was read; valid during the callback
-	Raw      []byte  // its JSON; shares memory with the body
-	Letter   *Letter // set if a rejected event becomes a dead letter; valid during the callback
-	Reject   *Reject // nil if the event was accepted; the offset is relative to the body
-	Repairs  Repairs // what was changed so that the event is valid; then Raw does not share memory
+	Index      int         // index of the event in the body, from 0, without blank lines
+	Row        int         // row in the batch, or -1 if the event was rejected
+	Assigned   bool        // whether it got a new eventId; see Decoder.EventID
+	ID         []byte      // eventId of a rejected event, as far as it was read; valid during the callback
+	Raw        []byte      // its JSON; shares memory with the body
+	DeadLetter *DeadLetter // set if a rejected event becomes a dead letter; valid during the callback
+	Reject     *Reject     // nil if the event was accepted; the offset is relative to the body
+	Repairs    Repairs     // what was changed so that the event is valid; then Raw does not share memory
 }
 
 // AddAll reads a body with many events in place. It accepts a JSON array, an object with such an
@@ -81,7 +81,7 @@ func (r *bodyReader) verdict(start, end, row int, assigned bool) error {
 		item.Raw = d.repaired.json
 	}
 	if row < 0 {
-		item.Reject, item.Letter = d.rej, d.letter
+		item.Reject, item.DeadLetter = d.rej, d.deadLetter
 		if d.ev.id.n > 0 {
 			item.ID = d.text(d.ev.id)
 		}
@@ -241,7 +241,7 @@ func (r *bodyReader) line(start, end int) error {
 	row, assigned := -1, false
 	if end-start > d.limits.EventBytes {
 		d.rej = nil
-		d.letter = nil
+		d.deadLetter = nil
 		d.ev = fields{}
 		d.fail(CodeEventTooLarge, start, "the line has %d bytes, the limit for an event is %d", end-start,
 			d.limits.EventBytes)

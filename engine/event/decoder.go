@@ -38,12 +38,12 @@ type Decoder struct {
 	lastShape shape
 	shapeBuf  []byte
 
-	gov    Governor // may be nil
-	draft  Draft    // passed to gov
-	origin Origin
-	letter *Letter
-	trees  int              // how often root was replaced
-	byPath map[string]*node // of paths that gov looked up
+	gov        Governor // may be nil
+	draft      Draft    // passed to gov
+	origin     Origin
+	deadLetter *DeadLetter
+	trees      int              // how often root was replaced
+	byPath     map[string]*node // of paths that gov looked up
 
 	repaired repaired // of the current event
 }
@@ -237,7 +237,7 @@ func (d *Decoder) readValid(p int, alone bool) int {
 func (d *Decoder) begin(p int, alone bool) int {
 	d.open()
 	d.seq++
-	d.rej, d.letter = nil, nil
+	d.rej, d.deadLetter = nil, nil
 	d.leaves = d.leaves[:0]
 	d.ev = fields{}
 	d.keys.begin()
@@ -291,7 +291,7 @@ func (d *Decoder) commit(p int, newID func() [16]byte) (row int, assigned bool) 
 	}
 	if d.repaired.badTime {
 		d.fail(CodeBadTimestamp, p, timestampHelp)
-		d.letter = d.draft.letter(&Verdict{Path: "timestamp"}, newID)
+		d.deadLetter = d.draft.deadLetter(&Verdict{Path: "timestamp"}, newID)
 		return -1, false
 	}
 	head := batch.Head{

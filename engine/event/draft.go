@@ -25,8 +25,8 @@ type Verdict struct {
 	Version int     // schema version that rejected it, or 0
 }
 
-// Letter is a rejected event that becomes a dead letter.
-type Letter struct {
+// DeadLetter is a rejected event that becomes a dead letter.
+type DeadLetter struct {
 	ID      []byte // eventId, created if it was missing
 	Name    []byte
 	Source  []byte
@@ -55,9 +55,9 @@ func (d *Decoder) SetOrigin(o Origin) { d.origin = o }
 // Counted sets whether the next events were counted before.
 func (d *Decoder) Counted(before bool) { d.origin.Counted = before }
 
-// Letter returns the last rejected event if it becomes a dead letter, otherwise nil. It is valid
+// DeadLetter returns the last rejected event if it becomes a dead letter, otherwise nil. It is valid
 // until the next call.
-func (d *Decoder) Letter() *Letter { return d.letter }
+func (d *Decoder) DeadLetter() *DeadLetter { return d.deadLetter }
 
 // govern calls the governor. It returns false if the event is rejected.
 func (d *Decoder) govern(p int, newID func() [16]byte) bool {
@@ -69,7 +69,7 @@ func (d *Decoder) govern(p int, newID func() [16]byte) bool {
 		d.rej.Offset = p
 	}
 	if v.Keep {
-		d.letter = d.draft.letter(&v, newID)
+		d.deadLetter = d.draft.deadLetter(&v, newID)
 	}
 	return false
 }
@@ -314,8 +314,8 @@ func (d *Decoder) newTree() {
 	clear(d.byPath)
 }
 
-// letter encodes the event in its current form.
-func (g *Draft) letter(v *Verdict, newID func() [16]byte) *Letter {
+// deadLetter encodes the event in its current form.
+func (g *Draft) deadLetter(v *Verdict, newID func() [16]byte) *DeadLetter {
 	d := g.d
 	row := Row{ID: g.ID(), Name: g.Name(), UserID: g.UserID(), AnonymousID: g.AnonymousID(), Time: d.ev.ts.time}
 	if len(row.ID) == 0 {
@@ -342,5 +342,5 @@ func (g *Draft) letter(v *Verdict, newID func() [16]byte) *Letter {
 		}
 	}
 	slices.SortFunc(row.Leaves, func(a, b Leaf) int { return strings.Compare(a.Path, b.Path) })
-	return &Letter{ID: row.ID, Name: row.Name, Source: g.Source(), Path: v.Path, Version: v.Version, Event: AppendJSON(nil, &row)}
+	return &DeadLetter{ID: row.ID, Name: row.Name, Source: g.Source(), Path: v.Path, Version: v.Version, Event: AppendJSON(nil, &row)}
 }

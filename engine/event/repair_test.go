@@ -76,8 +76,8 @@ func TestAnUnreadableTimeMakesADeadLetter(t *testing.T) {
 		_, rej := d.Add([]byte(with(`"properties":{"a":1},"timestamp":`+sent)), "", noID)
 		require.NotNil(t, rej, sent)
 		require.Equal(t, CodeBadTimestamp, rej.Code)
-		require.NotNil(t, d.Letter(), sent)
-		require.Contains(t, string(d.Letter().Event), `"sentTimestamp":"`)
+		require.NotNil(t, d.DeadLetter(), sent)
+		require.Contains(t, string(d.DeadLetter().Event), `"sentTimestamp":"`)
 		require.Zero(t, d.Rows())
 	}
 }

@@ -12,20 +12,20 @@ import (
 
 // DeadLettersCmd groups the dead-letter commands.
 type DeadLettersCmd struct {
-	List   lettersList   `cmd:"" help:"List dead letters as JSON lines, oldest first."`
-	Count  lettersCount  `cmd:"" help:"Count dead letters by event and reason."`
-	Replay lettersReplay `cmd:"" help:"Process dead letters again with the current schemas and settings. Accepted events are stored and leave the list."`
-	Purge  lettersPurge  `cmd:"" help:"Delete dead letters permanently."`
+	List   deadLettersList   `cmd:"" help:"List dead letters as JSON lines, oldest first."`
+	Count  deadLettersCount  `cmd:"" help:"Count dead letters by event and reason."`
+	Replay deadLettersReplay `cmd:"" help:"Process dead letters again with the current schemas and settings. Accepted events are stored and leave the list."`
+	Purge  deadLettersPurge  `cmd:"" help:"Delete dead letters permanently."`
 }
 
-// lettersFilter is shared by the dead-letter commands.
-type lettersFilter struct {
+// deadLettersFilter is shared by the dead-letter commands.
+type deadLettersFilter struct {
 	Filter map[string]string `help:"Only dead letters that match: event, reason, source, path, or received from or to a time. For example --filter event=purchase --filter from=2026-05-01." placeholder:"KEY=VALUE"`
 }
 
 var filterKeys = []string{"event", "reason", "source", "path", "from", "to"}
 
-func (f *lettersFilter) args() (url.Values, error) {
+func (f *deadLettersFilter) args() (url.Values, error) {
 	args := url.Values{}
 	for key, value := range f.Filter {
 		if !slices.Contains(filterKeys, key) {
@@ -36,13 +36,13 @@ func (f *lettersFilter) args() (url.Values, error) {
 	return args, nil
 }
 
-type lettersList struct {
-	lettersFilter
+type deadLettersList struct {
+	deadLettersFilter
 	Limit int `help:"Maximum number of dead letters." default:"100" placeholder:"N"`
 }
 
 // Run implements the command.
-func (x *lettersList) Run(ctx context.Context, c *adminConsole) error {
+func (x *deadLettersList) Run(ctx context.Context, c *adminConsole) error {
 	args, err := x.args()
 	if err != nil {
 		return err
@@ -71,10 +71,10 @@ func (x *lettersList) Run(ctx context.Context, c *adminConsole) error {
 	return nil
 }
 
-type lettersCount struct{ lettersFilter }
+type deadLettersCount struct{ deadLettersFilter }
 
 // Run implements the command.
-func (x *lettersCount) Run(ctx context.Context, c *adminConsole) error {
+func (x *deadLettersCount) Run(ctx context.Context, c *adminConsole) error {
 	args, err := x.args()
 	if err != nil {
 		return err
@@ -105,10 +105,10 @@ func (x *lettersCount) Run(ctx context.Context, c *adminConsole) error {
 	return err
 }
 
-type lettersReplay struct{ lettersFilter }
+type deadLettersReplay struct{ deadLettersFilter }
 
 // Run implements the command.
-func (x *lettersReplay) Run(ctx context.Context, c *adminConsole) error {
+func (x *deadLettersReplay) Run(ctx context.Context, c *adminConsole) error {
 	args, err := x.args()
 	if err != nil {
 		return err
@@ -122,13 +122,13 @@ func (x *lettersReplay) Run(ctx context.Context, c *adminConsole) error {
 	return err
 }
 
-type lettersPurge struct {
-	lettersFilter
+type deadLettersPurge struct {
+	deadLettersFilter
 	All bool `help:"Delete all dead letters."`
 }
 
 // Run implements the command.
-func (x *lettersPurge) Run(ctx context.Context, c *adminConsole) error {
+func (x *deadLettersPurge) Run(ctx context.Context, c *adminConsole) error {
 	args, err := x.args()
 	if err != nil {
 		return err

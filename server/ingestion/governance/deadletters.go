@@ -128,7 +128,7 @@ func (p *Pipeline) CountLetters(c *api.Request) (any, error) {
 	counts := p.store.Letters().Counts(f)
 	total := 0
 	for _, x := range counts {
-		total += x.Letters
+		total += x.DeadLetters
 	}
 	if counts = counts[:min(len(counts), maxListedDeadLetters)]; counts == nil {
 		counts = []deadletter.Count{}

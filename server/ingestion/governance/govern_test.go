@@ -121,8 +121,8 @@ func TestNoPersonalDataThatWasPlantedIsInABatchOrALetter(t *testing.T) {
 		for range 20 {
 			body := fmt.Sprintf(`{"eventName":%q,"userId":"u","extra":%s,"properties":{"a":%s,"b":%s,"c":%s},"context":{"page":%s}}`, pick("known", "other"), value(0), value(0), value(0), value(0), value(0))
 			if _, rej := d.Add([]byte(body), "", noID); rej != nil {
-				require.NotNil(t, d.Letter(), "%v of %s", rej, body)
-				kept = append(kept, d.Letter().Event)
+				require.NotNil(t, d.DeadLetter(), "%v of %s", rej, body)
+				kept = append(kept, d.DeadLetter().Event)
 			}
 		}
 		kept = append(kept, d.Seal(1e15).Clone().AppendEncoded(nil))

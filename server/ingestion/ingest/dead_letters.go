@@ -23,7 +23,7 @@ type letterChunk struct {
 
 // keepLetter stores a rejected event as a dead letter when the request is committed. It returns false
 // if the event is not to be kept, or too large.
-func (r *Request) keepLetter(l *event.Letter, why *event.Reject) bool {
+func (r *Request) keepLetter(l *event.DeadLetter, why *event.Reject) bool {
 	if l == nil || len(l.Event) > maxLetterBytes {
 		return false
 	}

@@ -147,7 +147,7 @@ func (r *Request) StoreEvent(c *Collector, body []byte) error {
 	if rej.Code == event.CodeNoConsent {
 		r.Result.WithoutConsent++
 	}
-	isLetter := r.keepLetter(r.decode.builder.dec.Letter(), rej)
+	isLetter := r.keepLetter(r.decode.builder.dec.DeadLetter(), rej)
 	r.Result.Rejected = append(r.Result.Rejected, Rejection{
 		Offset: rej.Offset, Code: rej.Code, Message: rej.Message,
 		DeadLetter: isLetter,
@@ -247,7 +247,7 @@ func (r *Request) addItem(it event.Item) error {
 			Offset:     it.Reject.Offset,
 			Code:       it.Reject.Code,
 			Message:    it.Reject.Message,
-			DeadLetter: r.keepLetter(it.Letter, it.Reject),
+			DeadLetter: r.keepLetter(it.DeadLetter, it.Reject),
 			id:         r.keepRejectedID(it.ID),
 		})
 	case it.Assigned:

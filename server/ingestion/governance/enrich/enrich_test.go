@@ -43,7 +43,7 @@ func enriched(t testing.TB, w *Worker, s Settings, o event.Origin, body string) 
 	_, rej := d.Add([]byte(body), "", func() [16]byte { return [16]byte{} })
 	require.Equal(t, "shown", rej.Code, "%v", rej)
 	var v map[string]any
-	require.NoError(t, json.Unmarshal(d.Letter().Event, &v))
+	require.NoError(t, json.Unmarshal(d.DeadLetter().Event, &v))
 	return v
 }
 
