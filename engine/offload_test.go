@@ -249,7 +249,7 @@ func TestFault_AStoreWhoseOldDaysAreInTheObjectStoreAnswersAsOneThatHasThemHere(
 					failures++
 				}
 				far.fails = nil
-				db.cold.Rested()
+				db.cold.EndBackoff()
 			case k < 9:
 				require.NoError(t, db.Compact(ctx))
 				if coldFiles(db) < before {
@@ -508,7 +508,7 @@ func TestWhileTheObjectStoreIsAwayOldDaysAreAnErrorInTimeAndAllElseGoesOn(t *tes
 		require.False(t, db.EraseStatus(rec).Erased)
 		require.Positive(t, db.OffloadStatus().Waiting)
 		way.set(false)
-		db.cold.Rested()
+		db.cold.EndBackoff()
 		require.NoError(t, db.Offload(ctx, now))
 		require.NoError(t, db.Compact(ctx))
 		require.True(t, db.EraseStatus(rec).Erased)

@@ -327,10 +327,10 @@ func TestTheHashOfAnEntryIsOfTheStateThatItFound(t *testing.T) {
 		_, err := db.Checkpoint(ctx)
 		require.NoError(t, err)
 		require.NoError(t, db.Compact(ctx))
-		rests := 0
-		got, err := points[k].Sum(ctx, func() { rests++ })
+		backingOff := 0
+		got, err := points[k].Sum(ctx, func() { backingOff++ })
 		require.NoError(t, err)
-		require.NotZero(t, rests)
+		require.NotZero(t, backingOff)
 		require.EqualValues(t, 21, got.AppliedIndex)
 		got.AppliedIndex = want.AppliedIndex
 		require.Equal(t, want, got)

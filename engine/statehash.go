@@ -166,7 +166,7 @@ type RowHasher struct {
 	// wiped returns the persons whose values at a path are deleted but still in a section; may be nil.
 	wiped   func(s *segment.Section, path string) []*index.Persons
 	without []*index.Persons // of the current column
-	Rest    func()           // called after every hashStep rows; may be nil
+	Yield   func()           // called after every hashStep rows; may be nil
 	scratch segment.Scratch
 	keys    []uint64
 	refs    []uint32
@@ -224,8 +224,8 @@ func (h *RowHasher) Each(ctx context.Context, r *segment.Reader, f func(day int3
 			if err := h.rows(r, s, from, min(from+hashStep, s.Rows())); err != nil {
 				return err
 			}
-			if h.Rest != nil {
-				h.Rest()
+			if h.Yield != nil {
+				h.Yield()
 			}
 			for row, sum := range h.sums {
 				if left == nil || left.Has(from+row) {

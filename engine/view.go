@@ -405,9 +405,9 @@ func (p *HashPoint) Index() uint64 { return p.sum.AppliedIndex }
 // replaced after the entry. Other deletions do not disturb it.
 var ErrDisturbed = errors.New("data was deleted while the state was hashed")
 
-// Sum verifies the files and reads every event of the state. It calls rest regularly, so that others can use the
+// Sum verifies the files and reads every event of the state. It calls yield regularly, so that others can use the
 // processor.
-func (p *HashPoint) Sum(ctx context.Context, rest func()) (*StateHash, error) {
+func (p *HashPoint) Sum(ctx context.Context, yield func()) (*StateHash, error) {
 	suspects := p.db.suspects.list()
 	f, err := findDamage(ctx, p.view.files.files, suspects, p.Index())
 	if p.db.state() != p.live {
@@ -420,12 +420,12 @@ func (p *HashPoint) Sum(ctx context.Context, rest func()) (*StateHash, error) {
 		return nil, err
 	}
 	p.db.suspects.acquit(suspects)
-	return p.sumRows(ctx, rest)
+	return p.sumRows(ctx, yield)
 }
 
-func (p *HashPoint) sumRows(ctx context.Context, rest func()) (*StateHash, error) {
+func (p *HashPoint) sumRows(ctx context.Context, yield func()) (*StateHash, error) {
 	rows := p.view.rowHasher()
-	rows.Rest = rest
+	rows.Yield = yield
 	rows.texts = p.ids
 	segments, err := p.view.pastCache()
 	if err != nil {

@@ -42,9 +42,9 @@ const (
 	wholeFactor = 3
 	// maxRequests is the maximum number of concurrent requests; others wait.
 	maxRequests = 16
-	// restTime is how long no request is made after a failure, so that queries do not all wait for
+	// backoffTime is how long no request is made after a failure, so that queries do not all wait for
 	// it.
-	restTime = 2 * time.Second
+	backoffTime = 2 * time.Second
 )
 
 // Offloader accesses the objects of a segment store.
@@ -163,8 +163,8 @@ func (t *Offloader) place() string {
 	return t.opts.Store.String()
 }
 
-// rests returns the error of a recent failed request, or nil.
-func (t *Offloader) rests() error {
+// backingOff returns the error of a recent failed request, or nil.
+func (t *Offloader) backingOff() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.failed != nil && time.Now().Before(t.until) {
@@ -177,7 +177,7 @@ func (t *Offloader) ended(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.failed = err; err != nil {
-		t.until = time.Now().Add(restTime)
+		t.until = time.Now().Add(backoffTime)
 	}
 }
 
@@ -193,7 +193,7 @@ func (t *Offloader) fetch(ctx context.Context, key string, p []byte, off int64, 
 	case <-ctx.Done():
 		return t.away(ctx.Err())
 	}
-	if err := t.rests(); err != nil {
+	if err := t.backingOff(); err != nil {
 		return err
 	}
 	timed, cancel := context.WithTimeout(ctx, within)
@@ -332,8 +332,8 @@ func (t *Offloader) Remove(ctx context.Context, key string) error {
 	return t.opts.Store.Remove(ctx, key)
 }
 
-// Rested allows new requests immediately after a failure.
-func (t *Offloader) Rested() {
+// EndBackoff allows new requests immediately after a failure.
+func (t *Offloader) EndBackoff() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.until = time.Time{}

@@ -149,7 +149,7 @@ func TestAStoreThatDoesNotAnswerIsAwayInTimeAndAskedAgainLater(t *testing.T) {
 	require.Equal(t, int64(1), s.reads.Load(), "nobody waits again")
 	require.NotEmpty(t, tier.Status().Away)
 	close(s.gate)
-	tier.Rested()
+	tier.EndBackoff()
 	_, err = f.ReadAt(make([]byte, 10), 600)
 	require.NoError(t, err)
 	require.Empty(t, tier.Status().Away)

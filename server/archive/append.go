@@ -49,7 +49,7 @@ func (t *Archive) appendIfDue(ctx context.Context, failed *failures) error {
 	}
 	t.appended = appended{at: now, except: waiting}
 	t.status.update(t)
-	if !t.IsWell() || failed.all() != nil {
+	if !t.Healthy() || failed.all() != nil {
 		return nil // the store may be older than the archive; the end of the round tells
 	}
 	return t.writePersons(ctx, routine)

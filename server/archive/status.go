@@ -48,9 +48,9 @@ func (t *Archive) leading() bool {
 	return t.status.Leads
 }
 
-// IsWell reports whether this node writes the archive and its last round succeeded, so the archive
+// Healthy reports whether this node writes the archive and its last round succeeded, so the archive
 // belongs to this store and is complete.
-func (t *Archive) IsWell() bool {
+func (t *Archive) Healthy() bool {
 	t.status.mu.Lock()
 	defer t.status.mu.Unlock()
 	return t.status.Leads && t.status.Round != "" && t.status.Error == ""

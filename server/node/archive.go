@@ -87,7 +87,7 @@ func (c *ArchiveConfig) open(node Config, fsys vfs.FS, back *Backend) *archiveWr
 	})
 	w.exports = exports.New(c.Store, back, exports.Options{
 		FS:          fsys,
-		Mine:        func() bool { return back.Leads() && w.archive.IsWell() },
+		Mine:        func() bool { return back.Leads() && w.archive.Healthy() },
 		Leads:       back.Leads,
 		Jobs:        w.jobs,
 		Dir:         filepath.Join(node.DataDir, exportsWorkDir),

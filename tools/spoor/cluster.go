@@ -107,8 +107,8 @@ func (statusCmd) Help() string {
 		"spoor cluster status", "spoor cluster status --json --server http://db2:7480 --key $READ_KEY")
 }
 
-// errUnwell sets the exit code; the table shows the reason.
-var errUnwell = errors.New("the cluster is unhealthy; see the table above")
+// errUnhealthy sets the exit code; the table shows the reason.
+var errUnhealthy = errors.New("the cluster is unhealthy; see the table above")
 
 // Run implements the command.
 func (x *statusCmd) Run(ctx context.Context, c *clusterConsole) error {
@@ -125,12 +125,12 @@ func (x *statusCmd) Run(ctx context.Context, c *clusterConsole) error {
 	if err != nil {
 		return err
 	}
-	unwell := s.Leader == ""
+	unhealthy := s.Leader == ""
 	for _, n := range s.Nodes {
-		unwell = unwell || n.State == "stalled" || n.State == "unreachable"
+		unhealthy = unhealthy || n.State == "stalled" || n.State == "unreachable"
 	}
-	if unwell {
-		return errUnwell
+	if unhealthy {
+		return errUnhealthy
 	}
 	return nil
 }

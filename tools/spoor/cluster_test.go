@@ -51,7 +51,7 @@ n2    follower  yes   12,300   45      0.3s ago   http://db2           127.0.0.1
 n3    learner   no    0        12,345  never                           127.0.0.1:3  v1
 `, out.String())
 	for _, state = range []string{"stalled", "unreachable"} {
-		require.ErrorIs(t, new(statusCmd).Run(context.Background(), c), errUnwell)
+		require.ErrorIs(t, new(statusCmd).Run(context.Background(), c), errUnhealthy)
 	}
 	state = "learner\\u001b[2J"
 	out.Reset()

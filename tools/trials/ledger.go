@@ -118,7 +118,7 @@ func (l *ledger) send(ctx context.Context, w *world, r *rand.Rand) error {
 		l.mu.Lock()
 		l.lastWrite = time.Now()
 		l.mu.Unlock()
-		pause(ctx, time.Duration(r.Int64N(int64(w.rest))))
+		pause(ctx, time.Duration(r.Int64N(int64(w.maxPause))))
 	}
 	return nil
 }
@@ -371,7 +371,7 @@ func (w *world) askQuestions(ctx context.Context, r *rand.Rand) error {
 		if count < before || count > after {
 			return fmt.Errorf("a query counted %d events: %d were confirmed before it, %d sent until its result", count, before, after)
 		}
-		pause(ctx, time.Duration(r.Int64N(int64(5*w.rest))))
+		pause(ctx, time.Duration(r.Int64N(int64(5*w.maxPause))))
 	}
 	return nil
 }

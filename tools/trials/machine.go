@@ -116,7 +116,7 @@ func (m *machine) launch() error {
 
 // try starts a server that is down and may refuse to run. It waits until well succeeds, or returns the error with which the
 // server gave up; without one, its log since this start.
-func (m *machine) try(ctx context.Context, well func() error) (refusal string, err error) {
+func (m *machine) try(ctx context.Context, healthy func() error) (refusal string, err error) {
 	m.mu.Lock()
 	err = m.launch() // it is not wanted yet, so nobody starts it again
 	ended := m.ended
@@ -131,7 +131,7 @@ func (m *machine) try(ctx context.Context, well func() error) (refusal string, e
 			gaveUp = true
 			return nil
 		default:
-			return well()
+			return healthy()
 		}
 	})
 	if !gaveUp {

@@ -205,9 +205,9 @@ func possible() error {
 // single returns the trial that the options choose instead of random scenarios, or nil.
 func (t *trials) single(ctx context.Context) (name string, trial func(*world) error) {
 	r := rand.New(rand.NewPCG(t.seed, 0))
-	scenario := func(s step, rest time.Duration) (string, func(*world) error) {
+	scenario := func(s step, maxPause time.Duration) (string, func(*world) error) {
 		return s.name, func(w *world) error {
-			w.rest = rest
+			w.maxPause = maxPause
 			w.offloads = t.outage > 0 || t.soak > 0 && s3Server() != ""
 			result, err := w.play(ctx, r, []step{s}, t.nodes)
 			if err == nil {

@@ -50,7 +50,7 @@ func newObjectStore(w *world) (*objectStore, error) {
 		return nil, errors.New("there is no S3 server; run make s3")
 	}
 	w.more = append(w.more, "--archive", "s3://events", "--archive-endpoint", "http://"+address(here)+":9000", "--archive-region", "us-east-1",
-		"--archive-interval", max(60*w.rest, 5*time.Second).String())
+		"--archive-interval", max(60*w.maxPause, 5*time.Second).String())
 	return s, errors.Join(os.MkdirAll(s.bucket(), 0o755), s.start())
 }
 

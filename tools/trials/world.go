@@ -35,7 +35,7 @@ type world struct {
 	balancer *httptest.Server // in front of the machines; nil without apps
 
 	plainDisks        bool          // disks cannot fail, and need no processor time
-	rest              time.Duration // longest pause of a client between requests
+	maxPause          time.Duration // longest pause of a client between requests
 	offloads          bool          // old days are in an object store
 	bucketIsDirectory bool          // and no S3 server is in front of it
 	objects           *objectStore  // nil unless it offloads
@@ -55,7 +55,7 @@ type world struct {
 }
 
 func newWorld(dir, binary string, network *network, clients int) *world {
-	w := &world{dir: dir, binary: binary, network: network, first: 1, rest: 60 * time.Millisecond}
+	w := &world{dir: dir, binary: binary, network: network, first: 1, maxPause: 60 * time.Millisecond}
 	for i := range clients {
 		w.ledgers = append(w.ledgers, &ledger{number: i, variants: map[string]string{}, delayed: map[int]bool{}})
 	}
@@ -188,13 +188,13 @@ func (w *world) settled(ctx context.Context) error {
 		if err := m.get(ctx, http.MethodGet, "/api/cluster", "", &s); err != nil {
 			return fmt.Errorf("%s: %w", m.name(), err)
 		}
-		well := 0
+		healthy := 0
 		for _, n := range s.Nodes {
 			if n.Voter && (n.State == "leader" || n.State == "follower") {
-				well++
+				healthy++
 			}
 		}
-		if s.Leader == "" || well != len(all) || len(s.Nodes) != len(all) {
+		if s.Leader == "" || healthy != len(all) || len(s.Nodes) != len(all) {
 			return fmt.Errorf("%s says %+v", m.name(), s)
 		}
 		if _, err := m.ask(ctx, http.MethodPost, "/api/query?consistency=linearizable", "trend count of any last 1d"); err != nil {
@@ -241,7 +241,7 @@ func (w *world) found(ctx context.Context, nodes int) (err error) {
 // play starts a cluster and its clients, lets the steps happen, and checks every promise on every machine.
 func (w *world) play(ctx context.Context, r *rand.Rand, steps []step, nodes int) (result result, err error) {
 	// Deleted data leaves files and logs while the scenario lasts, so nodes that were away need a state transfer.
-	w.more = append(w.more, "--erase-within", max(300*w.rest, time.Minute).String())
+	w.more = append(w.more, "--erase-within", max(300*w.maxPause, time.Minute).String())
 	if err := w.found(ctx, nodes); err != nil {
 		return result, err
 	}

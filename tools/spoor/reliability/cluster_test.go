@@ -116,13 +116,13 @@ func (g *group) settle() {
 	g.t.Helper()
 	require.Eventually(g.t, func() bool {
 		s := g.at(0).status()
-		well := 0
+		healthy := 0
 		for _, n := range s.Nodes {
 			if n.Voter && (n.State == "leader" || n.State == "follower") && n.Lag == 0 {
-				well++
+				healthy++
 			}
 		}
-		return s.Leader != "" && well == len(g.nodes)
+		return s.Leader != "" && healthy == len(g.nodes)
 	}, time.Minute, 50*time.Millisecond, "the nodes do not come together")
 	// What the leader says of others is a second old: each tells itself that it has everything.
 	for i := range g.nodes {
