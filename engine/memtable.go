@@ -37,7 +37,7 @@ type part struct {
 	user   []uint32 // 1 + user ordinal, or 0
 	anon   []uint32 // 1 + anonymous id ordinal, or 0
 
-	people personFilter // for PersonView
+	persons personFilter // for PersonView
 }
 
 func newMemtable() *memtable {

@@ -31,25 +31,25 @@ type PersonMemory struct {
 	Rows *segment.Reader
 }
 
-// People is the identity graph as it is at each call. An Identity is a copy of it, which takes too long for a single person
+// Persons is the identity graph as it is at each call. An Identity is a copy of it, which takes too long for a single person
 // while people log in all the time. Touched, Trait and the methods of a View need an Identity.
-type People struct{ Identity }
+type Persons struct{ Identity }
 
-// People returns the current people.
-func (db *DB) People() *People {
+// Persons returns the current people.
+func (db *DB) Persons() *Persons {
 	l := db.state()
-	return &People{Identity{x: l.identity, t: l.traits}}
+	return &Persons{Identity{x: l.identity, t: l.traits}}
 }
 
 // Person returns the current person of an ordinal in a segment.
-func (p *People) Person(ordinal uint32) uint32 {
+func (p *Persons) Person(ordinal uint32) uint32 {
 	p.x.RLock()
 	defer p.x.RUnlock()
 	return p.x.Canon()[ordinal]
 }
 
-// Persons returns the number of person ordinals.
-func (p *People) Persons() int {
+// Len returns the number of person ordinals.
+func (p *Persons) Len() int {
 	p.x.RLock()
 	defer p.x.RUnlock()
 	return len(p.x.Canon())
@@ -145,7 +145,7 @@ func (t *tableParts) of(ordinals []uint32) (own []*part) {
 
 // rowsOf appends the kept rows of a person with ascending ordinals.
 func (p *part) rowsOf(ordinals, rows []uint32) []uint32 {
-	if !slices.ContainsFunc(ordinals, func(ordinal uint32) bool { return p.people.mayHave(p.person, ordinal) }) {
+	if !slices.ContainsFunc(ordinals, func(ordinal uint32) bool { return p.persons.mayHave(p.person, ordinal) }) {
 		return rows
 	}
 	for row, person := range p.person {

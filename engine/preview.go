@@ -20,7 +20,7 @@ import (
 // Affected describes the events that a deletion would remove or change.
 type Affected struct {
 	// People is the number of persons who have such events.
-	People int `json:"people,omitzero"`
+	Persons int `json:"people,omitzero"`
 	// FirstDay and LastDay are those of the events, in UTC; empty if there are none.
 	FirstDay string        `json:"firstDay,omitempty"`
 	LastDay  string        `json:"lastDay,omitempty"`
@@ -76,7 +76,7 @@ func (a *affectedRows) result() Affected {
 	if a.example == nil {
 		return Affected{}
 	}
-	return Affected{People: a.persons.Count(), FirstDay: dayText(a.first), LastDay: dayText(a.last), Example: a.example}
+	return Affected{Persons: a.persons.Count(), FirstDay: dayText(a.first), LastDay: dayText(a.last), Example: a.example}
 }
 
 // ErasurePreview is what a deletion request would remove.

@@ -88,7 +88,7 @@ func (db *DB) Recent(after, upTo int64, limit int, takes func(name []byte) bool)
 		return nil
 	}
 	page := &RecentPage{}
-	people := db.People()
+	persons := db.Persons()
 	names := map[uint32][]byte{}
 	for i, a := range list {
 		// The events of a batch share memory. What outgrows it stays valid for those before.
@@ -101,10 +101,10 @@ func (db *DB) Recent(after, upTo int64, limit int, takes func(name []byte) bool)
 			if a.skip != nil && a.skip[row] || !takes(e.Name) {
 				return nil
 			}
-			person := people.Person(a.person[row])
+			person := persons.Person(a.person[row])
 			name, isKnown := names[person]
 			if !isKnown {
-				name = []byte(people.Name(person))
+				name = []byte(persons.Name(person))
 				names[person] = name
 			}
 			rows = append(rows, *e)

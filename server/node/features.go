@@ -23,7 +23,7 @@ func (b *Backend) FeatureWarnings(ctx context.Context, f *feature.Feature) ([]st
 
 // Profile implements features.Store.
 func (b *Backend) Profile(ctx context.Context, set *feature.Set, id string) (p *feature.Profile, found bool, err error) {
-	person, found := b.db.People().Find(id)
+	person, found := b.db.Persons().Find(id)
 	if !found {
 		return nil, false, nil
 	}
@@ -44,8 +44,8 @@ func (b *Backend) TrainingSet(ctx context.Context, set *feature.Set, labels []fe
 
 // SampleIDs implements features.Store.
 func (b *Backend) SampleIDs(limit int) []string {
-	people := b.db.People()
-	n := people.Persons()
+	people := b.db.Persons()
+	n := people.Len()
 	var ids []string
 	seen := map[uint32]bool{}
 	for i := range min(limit, n) {

@@ -65,7 +65,7 @@ func (b *Backend) RestorePersons(ctx context.Context,
 
 // Person implements server.Persons.
 func (b *Backend) Person(id string) (p server.Person, found bool) {
-	identity := b.db.People()
+	identity := b.db.Persons()
 	number, ok := identity.Find(id)
 	if !ok {
 		return p, false

@@ -66,7 +66,7 @@ func (a *affected) describe(events int64) string {
 	if events == 0 {
 		return "no events"
 	}
-	return fmt.Sprintf("%s of %s %s, such as %s by %s on %s", countOf(events, "event"), peopleText(a.People), a.days(),
+	return fmt.Sprintf("%s of %s %s, such as %s by %s on %s", countOf(events, "event"), describePersons(a.People), a.days(),
 		render.Printable(a.Example.Event), render.Printable(a.Example.User), a.Example.Time.Format("2006-01-02 15:04"))
 }
 
@@ -85,7 +85,7 @@ func (a *affected) days() string {
 	return "from " + a.FirstDay + " to " + a.LastDay
 }
 
-func peopleText(n int64) string {
+func describePersons(n int64) string {
 	if n == 1 {
 		return "1 person"
 	}

@@ -104,7 +104,7 @@ func (x *featurePreview) Run(ctx context.Context, c *adminConsole) error {
 		return c.show(answer)
 	}
 	c.warn(p.Warnings)
-	_, _ = fmt.Fprintf(c.Stdout, "%s of %s have a value.\n", render.Count(p.WithValue), peopleText(p.People))
+	_, _ = fmt.Fprintf(c.Stdout, "%s of %s have a value.\n", render.Count(p.WithValue), describePersons(p.People))
 	if n := p.Numbers; n != nil {
 		_, _ = fmt.Fprintf(c.Stdout, "Half of them have %.6g to %.6g, the median is %.6g, and the largest %.6g.\n", n.LowerQuartile, n.UpperQuartile, n.Median, n.Max)
 	}

@@ -49,7 +49,7 @@ func (r *schemaReview) String() string {
 		return fmt.Sprintf("None of the %s of the last %d days would have been rejected.", countOf(r.Events, "event"), r.Days)
 	}
 	text := fmt.Sprintf("This would have rejected %s of %s in the last %d days, from %s:", render.Count(r.Rejected),
-		countOf(r.Events, "event"), r.Days, peopleText(r.People))
+		countOf(r.Events, "event"), r.Days, describePersons(r.People))
 	for _, reason := range r.Reasons {
 		text += fmt.Sprintf("\n  %s: %s (such as event %s)", countOf(reason.Events, "event"), render.Printable(reason.Message),
 			render.Printable(reason.Example))

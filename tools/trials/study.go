@@ -173,7 +173,7 @@ func (s *study) questions(r *rand.Rand) (all []question) {
 func (s *study) totals(from time.Time) (any, error) {
 	var rows [][]any
 	for _, name := range studyEvents {
-		var people []string
+		var persons []string
 		var sum int64
 		for _, e := range s.oracle.Events() {
 			if e.Name != name || e.Time < from.UnixMicro() {
@@ -184,11 +184,11 @@ func (s *study) totals(from time.Time) (any, error) {
 				return nil, err
 			}
 			sum += amount
-			people = append(people, s.oracle.Person(e.UserID, e.AnonymousID))
+			persons = append(persons, s.oracle.Person(e.UserID, e.AnonymousID))
 		}
-		if count := len(people); count > 0 {
-			slices.Sort(people)
-			rows = append(rows, []any{name, count, len(slices.Compact(people)), sum})
+		if count := len(persons); count > 0 {
+			slices.Sort(persons)
+			rows = append(rows, []any{name, count, len(slices.Compact(persons)), sum})
 		}
 	}
 	return map[string]any{"rows": rows}, nil

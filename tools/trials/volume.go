@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	payloadBytes = 30_000 // random bytes of an event, which no compression makes smaller
-	volumeBatch  = 50     // events of a request
-	volumePeople = 1000
-	eventsPerDay = 5000
+	payloadBytes  = 30_000 // random bytes of an event, which no compression makes smaller
+	volumeBatch   = 50     // events of a request
+	volumePersons = 1000
+	eventsPerDay  = 5000
 )
 
 // payload returns the text of event n.
@@ -99,7 +99,7 @@ func (m *machine) sendPayloads(ctx context.Context, first int) error {
 	for n := first; n < first+volumeBatch; n++ {
 		at := time.Date(2024, 1, 1+n/eventsPerDay, 0, 0, n%eventsPerDay, 0, time.UTC)
 		fmt.Fprintf(&b, `{"eventId":"%d","eventName":"stored","userId":"u%d","timestamp":%q,"properties":{"one":1,"n":%[1]d,"text":"%[4]s"}}`+"\n",
-			n, n%volumePeople, at.Format(time.RFC3339), payload(n))
+			n, n%volumePersons, at.Format(time.RFC3339), payload(n))
 	}
 	for {
 		_, err := m.wait(ctx, http.MethodPost, "/api/events/batch", b.String())

@@ -26,7 +26,7 @@ type year struct {
 	sold     map[string]int // events by day in zone
 	viewed   map[string]int // by day in UTC; they expire
 	campaign map[string]int
-	people   map[string][]event // what each person did
+	persons  map[string][]event // what each person did
 	next     int
 	key      apiKey
 	started  time.Time // the server looks for expired events soon after its start, and then every minute of real time
@@ -58,7 +58,7 @@ func liveYear(ctx context.Context, w *world, r *rand.Rand, first time.Time, days
 		return nil, err
 	}
 	w.machines = []*machine{m}
-	y := &year{machine: m, r: r, zone: zone, sold: map[string]int{}, viewed: map[string]int{}, campaign: map[string]int{}, people: map[string][]event{}}
+	y := &year{machine: m, r: r, zone: zone, sold: map[string]int{}, viewed: map[string]int{}, campaign: map[string]int{}, persons: map[string][]event{}}
 	if err := y.encrypt(ctx); err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (y *year) day(ctx context.Context, today time.Time, week *measure) error {
 			user := fmt.Sprintf("u%d", y.r.IntN(3000))
 			did := func(counter map[string]int, key string) {
 				counter[key]++
-				y.people[user] = append(y.people[user], event{counter, key})
+				y.persons[user] = append(y.persons[user], event{counter, key})
 			}
 			if y.r.IntN(3) == 0 {
 				name, properties = "sold", fmt.Sprintf(`,"properties":{"price":%d,"campaign":%q,"since%s":true}`, 1+y.r.IntN(100), campaign, today.Format("200601"))
@@ -192,16 +192,16 @@ func (y *year) compare(ctx context.Context, week *measure, query string, want ma
 
 func (y *year) endOfWeek(ctx context.Context, today time.Time, week *measure) error {
 	// Somebody leaves, with all they did.
-	if user := fmt.Sprintf("u%d", y.r.IntN(3000)); y.people[user] != nil {
+	if user := fmt.Sprintf("u%d", y.r.IntN(3000)); y.persons[user] != nil {
 		if _, err := y.ask(ctx, http.MethodPost, "/api/erasures", fmt.Sprintf(`{"kind":"history","user":%q}`, user)); err != nil {
 			return err
 		}
-		for _, e := range y.people[user] {
+		for _, e := range y.persons[user] {
 			if e.counter[e.key]--; e.counter[e.key] == 0 {
 				delete(e.counter, e.key)
 			}
 		}
-		delete(y.people, user)
+		delete(y.persons, user)
 	}
 	tomorrow := today.AddDate(0, 0, 2).Format(time.DateOnly)
 	if err := y.compare(ctx, week, fmt.Sprintf("trend count of sold every day from 2020-01-01 to %s tz %q", tomorrow, homeZone), y.sold); err != nil {

@@ -111,7 +111,7 @@ func TestProfilesMatchTheOracle(t *testing.T) {
 					break
 				}
 				id := ids[r.Intn(len(ids))]
-				ordinal, found := db.People().Find(id)
+				ordinal, found := db.Persons().Find(id)
 				if !found {
 					continue
 				}
@@ -173,7 +173,7 @@ func TestTrainingSetsMatchTheOracle(t *testing.T) {
 				requireEqual(t, model.Feature(f.Feature, label.ID, label.At), columns[i].Value(k),
 					fmt.Sprintf("world %d, person %q at %s: %s", seed, label.ID, time.UnixMicro(label.At).UTC(), definitions[i]))
 			}
-			if person, found := db.People().Find(label.ID); found && label.At == now {
+			if person, found := db.Persons().Find(label.ID); found && label.At == now {
 				profiles := NewProfiles(db, ProfileBytes, func() time.Time { return time.UnixMicro(now) })
 				got, err := profiles.Read(context.Background(), set, person)
 				require.NoError(t, err)
@@ -264,7 +264,7 @@ func TestCohortsMatchTheOracle(t *testing.T) {
 		set := NewSet(nil, cohorts)
 		profiles := NewProfiles(db, ProfileBytes, func() time.Time { return time.UnixMicro(w.Now) })
 		for id := range ids {
-			number, found := db.People().Find(id)
+			number, found := db.Persons().Find(id)
 			require.True(t, found)
 			got, err := profiles.Read(context.Background(), set, number)
 			require.NoError(t, err)
@@ -295,7 +295,7 @@ func TestDeletedEventsLeaveAProfileThatIsKept(t *testing.T) {
 		require.NoError(t, db.Apply(db.AppliedIndex()+1, entry).Err)
 	}
 	values := func(id string) []any {
-		person, found := db.People().Find(id)
+		person, found := db.Persons().Find(id)
 		require.True(t, found)
 		got, err := profiles.Read(context.Background(), set, person)
 		require.NoError(t, err)

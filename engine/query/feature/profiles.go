@@ -21,7 +21,7 @@ import (
 
 // Store is the database of Profiles.
 type Store interface {
-	People() *engine.People
+	Persons() *engine.Persons
 	PersonView(ordinals []uint32, read func(table uint64) (batches int)) (*engine.PersonView, error)
 }
 
@@ -112,7 +112,7 @@ func (p *Profiles) Read(ctx context.Context, set *Set, person uint32) (*Profile,
 	}
 	copy(out.Values, values)
 	if len(set.Cohorts) > 0 {
-		out.IsMember = set.members(values[len(set.Features):], p.store.People().Traits(person))
+		out.IsMember = set.members(values[len(set.Features):], p.store.Persons().Traits(person))
 	}
 	return out, nil
 }
@@ -143,7 +143,7 @@ func (k *profile) size() uint32 {
 
 // update reads what is new. It returns when the last event was received that the view has.
 func (p *Profiles) update(ctx context.Context, kept *profile, set *Set, person uint32) (received int64, err error) {
-	people := p.store.People()
+	people := p.store.Persons()
 	for {
 		ordinals := people.Ordinals(person)
 		if kept.features != set || !slices.Equal(kept.ordinals, ordinals) {
@@ -190,7 +190,7 @@ func (k *profile) batches(table uint64) int {
 }
 
 // read adds the events of new files and batches, and drops those of files and memtables that were replaced.
-func (p *Profiles) read(ctx context.Context, kept *profile, view *engine.PersonView, people *engine.People) error {
+func (p *Profiles) read(ctx context.Context, kept *profile, view *engine.PersonView, people *engine.Persons) error {
 	files := p.listFiles(view.Segments)
 	var fresh []*segment.Reader
 	if files != kept.files {
