@@ -154,7 +154,7 @@ func appendText(dst []byte, s string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
-func readText(b []byte) (text string, rest []byte, err error) {
+func readString(b []byte) (text string, rest []byte, err error) {
 	n, used := binary.Uvarint(b)
 	if used <= 0 || n > uint64(len(b)-used) {
 		return "", nil, fmt.Errorf("%w: a text of %d bytes in %d bytes", ErrEntry, n, len(b))
@@ -234,11 +234,11 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 		}
 		return db.applyEvents(index, b)
 	case entryIdentify:
-		user, rest, err := readText(body)
+		user, rest, err := readString(body)
 		if err != nil {
 			return Result{}, err
 		}
-		anon, _, err := readText(rest)
+		anon, _, err := readString(rest)
 		if err != nil {
 			return Result{}, err
 		}
@@ -306,11 +306,11 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 
 // readDocument reads the content of an entryPut or entryDelete.
 func readDocument(body []byte) (kind, name string, value []byte, err error) {
-	kind, rest, err := readText(body)
+	kind, rest, err := readString(body)
 	if err != nil {
 		return "", "", nil, err
 	}
-	name, value, err = readText(rest)
+	name, value, err = readString(rest)
 	return kind, name, value, err
 }
 
@@ -435,8 +435,8 @@ func lastDay(b *batch.Batch) int32 {
 }
 
 func textOf(b *batch.Batch, row int) []byte {
-	if isText(b, row) {
-		return idText(b, row)
+	if isString(b, row) {
+		return idString(b, row)
 	}
 	return nil
 }
@@ -492,7 +492,7 @@ func (db *DB) resolve(p *part) {
 	lastUser, lastAnon := ^uint32(0), ^uint32(0)
 	var person, user, anon uint32
 	for i := range b.N {
-		if i%index.PrefetchTexts == 0 {
+		if i%index.PrefetchStrings == 0 {
 			prefetchPersons(x, b, i)
 		}
 		if p.skip != nil && p.skip[i] {
@@ -500,9 +500,9 @@ func (db *DB) resolve(p *part) {
 		}
 		u, a := b.Users.Row[i], b.Anons.Row[i]
 		if u != lastUser || a != lastAnon {
-			userText, _ := b.Users.At(i)
-			anonText, _ := b.Anons.At(i)
-			person, user, anon = x.Observe(userText, anonText)
+			userString, _ := b.Users.At(i)
+			anonString, _ := b.Anons.At(i)
+			person, user, anon = x.Observe(userString, anonString)
 			lastUser, lastAnon = u, a
 		}
 		p.person[i] = person
@@ -517,9 +517,9 @@ func (db *DB) resolve(p *part) {
 
 // prefetchPersons prepares the lookups for the next rows of a batch.
 func prefetchPersons(x *person.Graph, b *batch.Batch, from int) {
-	users := make([][]byte, 0, index.PrefetchTexts)
-	anons := make([][]byte, 0, index.PrefetchTexts)
-	for i := from; i < min(from+index.PrefetchTexts, b.N); i++ {
+	users := make([][]byte, 0, index.PrefetchStrings)
+	anons := make([][]byte, 0, index.PrefetchStrings)
+	for i := from; i < min(from+index.PrefetchStrings, b.N); i++ {
 		if id, ok := b.Users.At(i); ok {
 			users = append(users, id)
 		}
@@ -591,9 +591,9 @@ func EntryTexts(data []byte, f func(where string, text []byte)) error {
 		return fmt.Errorf("%w: %w", ErrEntry, err)
 	}
 	for i := range b.N {
-		f("eventId", b.IDText(nil, i))
+		f("eventId", b.IDString(nil, i))
 	}
-	for where, d := range map[string]*batch.Texts{
+	for where, d := range map[string]*batch.Strings{
 		"eventName": &b.Names.Dict, "userId": &b.Users.Dict,
 		"anonymousId": &b.Anons.Dict, "source": &b.Sources.Dict, "shape": &b.Shapes.Dict,
 	} {

@@ -128,7 +128,7 @@ func (x *storedIDs) drop(f *file, s *segment.Section) (*erasure.Drop, error) {
 // each calls use with the rows of a section that have not expired, and were not stored again elsewhere.
 func (x *storedIDs) each(s *segment.Section, drop *erasure.Drop, use func(storedID)) error {
 	name := strings.TrimPrefix(s.Event(), segment.ErasedPrefix)
-	section := hashTexts('n', []byte(name), binary.AppendVarint(nil, int64(s.Day())))
+	section := hashStrings('n', []byte(name), binary.AppendVarint(nil, int64(s.Day())))
 	var text []byte
 	for from := 0; from < s.Rows() && !drop.Forgotten; from += hashStep {
 		to := min(from+hashStep, s.Rows())

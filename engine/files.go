@@ -91,9 +91,9 @@ type fileMeta struct {
 	MaxDay int32  `json:"maxDay"`
 	First  uint64 `json:"first"` // log indexes of the oldest and newest batch
 	Last   uint64 `json:"last"`
-	// LongTexts is the uncompressed size of the long texts in the column that has the most, or half of those in all
+	// LongStrings is the uncompressed size of the long texts in the column that has the most, or half of those in all
 	// columns if that is more: whoever reads one event decodes them all.
-	LongTexts int64 `json:"longTexts,omitempty"`
+	LongStrings int64 `json:"longTexts,omitempty"`
 	// Erased is the log index of the last deletion applied to the file's bytes.
 	Erased uint64 `json:"erased,omitempty"`
 	// Cold is the SHA-256 of an offloaded segment in hexadecimal, of which a placeholder is here,
@@ -103,7 +103,7 @@ type fileMeta struct {
 
 // weight is the size with which a file counts towards the limit of a merge. Long texts count uncompressed and twice, because
 // a merge has several copies of a column in memory.
-func (fm *fileMeta) weight() int64 { return max(fm.Bytes, 2*fm.LongTexts) }
+func (fm *fileMeta) weight() int64 { return max(fm.Bytes, 2*fm.LongStrings) }
 
 // local returns the name of the local file.
 func (fm *fileMeta) local() string {
@@ -238,7 +238,7 @@ func (db *DB) writeFile(inputs []rowSource, view *person.GraphSnapshot, level in
 	if err != nil || built.rows == 0 {
 		return nil, err
 	}
-	fm := fileMeta{Name: name, Level: level, Bytes: built.bytes, LongTexts: built.longTexts, First: meta.FirstIndex, Last: meta.LastIndex, Erased: erased}
+	fm := fileMeta{Name: name, Level: level, Bytes: built.bytes, LongStrings: built.longStrings, First: meta.FirstIndex, Last: meta.LastIndex, Erased: erased}
 	return db.openWritten(fm)
 }
 

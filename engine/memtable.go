@@ -68,8 +68,8 @@ func (m *memtable) has(hash uint64, id batch.ID, text []byte, counts func(b *bat
 	for it := m.ids.Find(hash); it.Next(); {
 		at, row := m.locate(it.Loc())
 		b := m.parts[at].b
-		if text == nil && b.IDs[row] == id && !isText(b, row) ||
-			text != nil && isText(b, row) && string(idText(b, row)) == string(text) {
+		if text == nil && b.IDs[row] == id && !isString(b, row) ||
+			text != nil && isString(b, row) && string(idString(b, row)) == string(text) {
 			if counts(b, row) {
 				return true
 			}
@@ -78,10 +78,10 @@ func (m *memtable) has(hash uint64, id batch.ID, text []byte, counts func(b *bat
 	return false
 }
 
-func isText(b *batch.Batch, row int) bool { return b.IDIsText != nil && b.IDIsText[row] }
+func isString(b *batch.Batch, row int) bool { return b.IDIsString != nil && b.IDIsString[row] }
 
-// idText returns the id of a row that is not a UUID.
-func idText(b *batch.Batch, row int) []byte {
+// idString returns the id of a row that is not a UUID.
+func idString(b *batch.Batch, row int) []byte {
 	id := b.IDs[row]
 	off := id.Hi >> 16
 	return b.IDBytes[off : off+id.Hi&0xffff]
@@ -122,7 +122,7 @@ func (m *memtable) forget(first uint32) {
 
 // batchBytes estimates the memory of a batch.
 func batchBytes(b *batch.Batch) int64 {
-	n := int64(b.N)*(16+8+5*4) + int64(len(b.IDBytes)+len(b.IDIsText))
+	n := int64(b.N)*(16+8+5*4) + int64(len(b.IDBytes)+len(b.IDIsString))
 	for _, c := range []*batch.Codes{&b.Names, &b.Users, &b.Anons, &b.Shapes, &b.Sources} {
 		n += int64(len(c.Dict.Bytes) + 4*len(c.Dict.Off))
 	}

@@ -268,7 +268,7 @@ func rowsIn(t testing.TB, v *View) map[string]storedRow {
 				}
 				out[id] = storedRow{
 					v.Identity.Name(v.Identity.Person(p)), s.Event(),
-					string(v.Identity.UserText(p, users[row])), string(v.Identity.AnonText(p, anons[row])),
+					string(v.Identity.UserID(p, users[row])), string(v.Identity.AnonymousID(p, anons[row])),
 					strings.Join(bodies[row], " "), segment.KeyTime(keys[row], s.Day()), received[row],
 				}
 			}

@@ -367,7 +367,7 @@ func (r *repair) rewrite(ctx context.Context, f *file, drop func(*segment.Sectio
 	}
 	r.names = append(r.names, name)
 	own, err := r.openFile(fileMeta{
-		Name: name, Level: f.meta.Level, Rows: built.rows, Bytes: built.bytes, LongTexts: built.longTexts,
+		Name: name, Level: f.meta.Level, Rows: built.rows, Bytes: built.bytes, LongStrings: built.longStrings,
 		First: f.meta.First, Last: f.meta.Last, Erased: r.ids.set.Last(),
 	})
 	if err != nil {

@@ -69,7 +69,7 @@ func (r *rowSet) name(name []byte) uint32 {
 // dictionary assigns codes to texts in order of appearance, starting at 1.
 type dictionary struct {
 	codes map[string]uint32
-	texts batch.Texts
+	texts batch.Strings
 	long  int64 // bytes of the texts that assembledRowBytes does not cover
 }
 
@@ -89,24 +89,24 @@ func (d *dictionary) code(text []byte) uint32 {
 
 // idSet collects the ids of all rows in segment order.
 type idSet struct {
-	ids    []batch.ID
-	isText []bool // nil while all ids are UUIDs
-	texts  []byte
+	ids      []batch.ID
+	isString []bool // nil while all ids are UUIDs
+	texts    []byte
 }
 
-func (s *idSet) setText(row uint32, hash uint64, text []byte) {
-	if s.isText == nil {
-		s.isText = make([]bool, len(s.ids))
+func (s *idSet) setString(row uint32, hash uint64, text []byte) {
+	if s.isString == nil {
+		s.isString = make([]bool, len(s.ids))
 	}
-	s.isText[row] = true
+	s.isString[row] = true
 	s.ids[row] = batch.ID{Hi: uint64(len(s.texts))<<16 | uint64(len(text)), Lo: hash}
 	s.texts = append(s.texts, text...)
 }
 
 // builtSegment describes what buildSegment has written.
 type builtSegment struct {
-	rows             int
-	bytes, longTexts int64 // see fileMeta
+	rows               int
+	bytes, longStrings int64 // see fileMeta
 }
 
 // buildSegment writes the rows of the sources, oldest first, as a segment. Persons are as in view.
@@ -131,7 +131,7 @@ func buildSegment(w io.Writer, inputs []rowSource, x *person.Graph, view *person
 		}
 	}
 	size, err := a.w.Finish(meta)
-	return builtSegment{a.n, size, a.longTexts}, err
+	return builtSegment{a.n, size, a.longStrings}, err
 }
 
 // inMemory returns the rows of some parts of a memtable as a segment, for queries. Only what they read is sorted.
@@ -174,8 +174,8 @@ type segmentBuilder struct {
 	bigInts []int64
 	has     []bool
 
-	longTexts    int64 // see fileMeta
-	allLongTexts int64 // bytes, in all columns
+	longStrings    int64 // see fileMeta
+	allLongStrings int64 // bytes, in all columns
 }
 
 func newSegmentBuilder(inputs []rowSource, x *person.Graph, view *person.GraphSnapshot) (*segmentBuilder, error) {
@@ -233,7 +233,7 @@ func (a *segmentBuilder) write(w *segment.Writer, need segment.Need) error {
 		if err := a.each(func(in rowSource) error { return in.ids(s) }); err != nil {
 			return err
 		}
-		w.IDs(s.ids, s.isText, s.texts)
+		w.IDs(s.ids, s.isString, s.texts)
 	case segment.NeedPath:
 		first := sort.Search(len(a.keys), func(i int) bool { return a.keys[i].path >= need.Path })
 		for _, k := range a.keys[first:] {
@@ -267,7 +267,7 @@ func (a *segmentBuilder) refs() error {
 }
 
 // texts writes a column that every row has.
-func (a *segmentBuilder) texts(read func(in rowSource, out []uint32, d *dictionary) error, write func(codes []uint32, texts *batch.Texts)) error {
+func (a *segmentBuilder) texts(read func(in rowSource, out []uint32, d *dictionary) error, write func(codes []uint32, texts *batch.Strings)) error {
 	d := newDictionary()
 	codes := a.noCodes()
 	if err := a.each(func(in rowSource) error { return read(in, codes, d) }); err != nil {
@@ -288,7 +288,7 @@ func (a *segmentBuilder) noCodes() []uint32 {
 
 func (a *segmentBuilder) column(k columnKey, holders []rowSource) error {
 	switch {
-	case k.kind.HasText():
+	case k.kind.HasBytes():
 		codes := a.noCodes()
 		d := newDictionary()
 		for _, in := range holders {
@@ -296,8 +296,8 @@ func (a *segmentBuilder) column(k columnKey, holders []rowSource) error {
 				return err
 			}
 		}
-		a.allLongTexts += d.long
-		a.longTexts = max(a.longTexts, d.long, a.allLongTexts/2)
+		a.allLongStrings += d.long
+		a.longStrings = max(a.longStrings, d.long, a.allLongStrings/2)
 		a.w.Text(k.path, k.kind, codes, &d.texts)
 	case k.kind == batch.KindBool || k.kind == batch.KindNull:
 		codes := a.noCodes()
@@ -520,8 +520,8 @@ func (in *batchSource) byRow(c *batch.Codes, out []uint32, d *dictionary) error 
 func (in *batchSource) ids(s *idSet) error {
 	b := in.p.b
 	in.each(func(row int, o uint32) {
-		if isText(b, row) {
-			s.setText(o, b.IDs[row].Lo, idText(b, row))
+		if isString(b, row) {
+			s.setString(o, b.IDs[row].Lo, idString(b, row))
 		} else {
 			s.ids[o] = b.IDs[row]
 		}

@@ -280,11 +280,11 @@ func (t *taken) keeps(i int, wiped []*index.Persons) bool {
 // remapper maps the codes of several dictionaries to those of d.
 type remapper struct {
 	d     *dictionary
-	from  *batch.Texts
+	from  *batch.Strings
 	table []uint32
 }
 
-func (m *remapper) use(texts *batch.Texts) {
+func (m *remapper) use(texts *batch.Strings) {
 	if m.from != texts {
 		m.from, m.table = texts, make([]uint32, texts.Len()+1)
 	}
@@ -476,9 +476,9 @@ func (in *segmentSource) idsOf(s *idSet, take []*taken) error {
 				continue
 			}
 			o := in.out(t, row)
-			if all.Texts != nil && all.Texts[first+row] != nil {
-				text := all.Texts[first+row]
-				s.setText(o, xxhash.Sum64(text), text)
+			if all.Strings != nil && all.Strings[first+row] != nil {
+				text := all.Strings[first+row]
+				s.setString(o, xxhash.Sum64(text), text)
 			} else {
 				s.ids[o] = all.IDs[first+row]
 			}

@@ -109,7 +109,7 @@ func (h *Hash) UnmarshalText(b []byte) error {
 func hashPersons(x *person.Graph) (h Hash) {
 	x.RLock()
 	defer x.RUnlock()
-	x.Each(func(kind byte, id []byte, name string) { h.add(hashTexts(kind, id, []byte(name))) })
+	x.Each(func(kind byte, id []byte, name string) { h.add(hashStrings(kind, id, []byte(name))) })
 	return h
 }
 
@@ -117,7 +117,7 @@ func hashPersons(x *person.Graph) (h Hash) {
 func hashTraits(t *person.TraitStore) (h Hash) {
 	t.Each(func(person uint32, path string, value []byte, time int64, seq uint64) {
 		call := binary.AppendUvarint(binary.AppendVarint(binary.AppendUvarint(nil, uint64(person)), time), seq)
-		h.add(hashTexts('t', []byte(path), value, call))
+		h.add(hashStrings('t', []byte(path), value, call))
 	})
 	return h
 }
@@ -132,7 +132,7 @@ func hashDeadLetters(s *deadletter.Store) (h Hash) {
 func hashAudit(s *audit.Store) (h Hash) {
 	where := s.Where()
 	if where.Next > 1 {
-		h.add(hashTexts('u', where.Head[:], binary.AppendUvarint(binary.AppendUvarint(nil, where.First), where.Next)))
+		h.add(hashStrings('u', where.Head[:], binary.AppendUvarint(binary.AppendUvarint(nil, where.First), where.Next)))
 	}
 	return h
 }
@@ -140,13 +140,13 @@ func hashAudit(s *audit.Store) (h Hash) {
 // hashDocuments covers the documents.
 func hashDocuments(d *DocumentStore) (h Hash) {
 	d.Each(func(doc Document) {
-		h.add(hashTexts('d', []byte(doc.Kind), []byte(doc.Name), doc.Value, binary.AppendUvarint(nil, doc.Index)))
+		h.add(hashStrings('d', []byte(doc.Kind), []byte(doc.Name), doc.Value, binary.AppendUvarint(nil, doc.Index)))
 	})
 	return h
 }
 
-// hashTexts hashes texts with their lengths.
-func hashTexts(kind byte, texts ...[]byte) uint64 {
+// hashStrings hashes texts with their lengths.
+func hashStrings(kind byte, texts ...[]byte) uint64 {
 	b := []byte{kind}
 	for _, t := range texts {
 		b = append(binary.AppendUvarint(b, uint64(len(t))), t...)
@@ -161,7 +161,7 @@ const hashStep = 1 << 15
 // in.
 type RowHasher struct {
 	x     *person.Graph
-	texts idTexts
+	texts idStrings
 	left  func(*segment.Section) (scan.Bits, int, error)
 	// wiped returns the persons whose values at a path are deleted but still in a section; may be nil.
 	wiped   func(s *segment.Section, path string) []*index.Persons
@@ -176,10 +176,10 @@ type RowHasher struct {
 	sums    []uint64 // by row: hash of what was read so far
 }
 
-// idTexts resolves the ids of rows, under the lock of the identity graph.
-type idTexts interface {
-	UserText(person, ref uint32) []byte
-	AnonText(person, ref uint32) []byte
+// idStrings resolves the ids of rows, under the lock of the identity graph.
+type idStrings interface {
+	UserID(person, ref uint32) []byte
+	AnonymousID(person, ref uint32) []byte
 }
 
 // newRowHasher returns a RowHasher for rows whose persons are in x. left returns the rows of a
@@ -268,7 +268,7 @@ func (h *RowHasher) rows(r *segment.Reader, s *segment.Section, from, to int) er
 	if err := s.Received(h.micros, from, to, &h.scratch); err != nil {
 		return err
 	}
-	name := hashTexts('n', []byte(s.Event()))
+	name := hashStrings('n', []byte(s.Event()))
 	var id []byte
 	for row, key := range h.keys {
 		id = ids.AppendText(id[:0], row)
@@ -322,7 +322,7 @@ func (h *RowHasher) ids(s *segment.Section, from, to int) error {
 			return fmt.Errorf("read segment %s: %w: row %d of %s has the invalid user reference %d for person %d",
 				s.Reader().Name(), segment.ErrCorrupt, from+row, s.Event(), ref, p)
 		}
-		if text := h.texts.UserText(p, ref); text != nil {
+		if text := h.texts.UserID(p, ref); text != nil {
 			h.value(row, 'u', xxhash.Sum64(text))
 		}
 	}
@@ -334,7 +334,7 @@ func (h *RowHasher) ids(s *segment.Section, from, to int) error {
 		if !h.x.ValidAnon(p, ref) {
 			return fmt.Errorf("read segment %s: %w: row %d of %s has the invalid anonymousId reference %d for person %d", s.Reader().Name(), segment.ErrCorrupt, from+row, s.Event(), ref, p)
 		}
-		if text := h.texts.AnonText(p, ref); text != nil {
+		if text := h.texts.AnonymousID(p, ref); text != nil {
 			h.value(row, 'a', xxhash.Sum64(text))
 		}
 	}
@@ -342,7 +342,7 @@ func (h *RowHasher) ids(s *segment.Section, from, to int) error {
 }
 
 func (h *RowHasher) column(c segment.Column, from, to int) error {
-	of := hashTexts(byte(c.Kind()), []byte(c.Path()))
+	of := hashStrings(byte(c.Kind()), []byte(c.Path()))
 	switch c.Kind() {
 	case batch.KindNumber:
 		if err := c.Numbers(h.nums, from, to, &h.scratch); err != nil {

@@ -522,8 +522,8 @@ func eachID(r *segment.Reader, f func(id batch.ID, text []byte) error) error {
 		}
 		for i, id := range ids.IDs {
 			var text []byte
-			if ids.Texts != nil {
-				text = ids.Texts[i]
+			if ids.Strings != nil {
+				text = ids.Strings[i]
 			}
 			if err := f(id, text); err != nil {
 				return err

@@ -165,18 +165,18 @@ func (db *DB) View() (*View, error) {
 // Release releases the view's files.
 func (v *View) Release() { v.files.release() }
 
-// UserText returns the userId of a row of person, or nil.
-func (i *Identity) UserText(person, ref uint32) []byte {
+// UserID returns the userId of a row of person, or nil.
+func (i *Identity) UserID(person, ref uint32) []byte {
 	i.x.RLock()
 	defer i.x.RUnlock()
-	return i.x.UserText(person, ref)
+	return i.x.UserID(person, ref)
 }
 
-// AnonText returns the anonymousId of a row of person, or nil.
-func (i *Identity) AnonText(person, ref uint32) []byte {
+// AnonymousID returns the anonymousId of a row of person, or nil.
+func (i *Identity) AnonymousID(person, ref uint32) []byte {
 	i.x.RLock()
 	defer i.x.RUnlock()
-	return i.x.AnonText(person, ref)
+	return i.x.AnonymousID(person, ref)
 }
 
 // BelongsTo returns the key of the person of a row if its ids do not tell it, else nil. See person.Graph.BelongsTo.

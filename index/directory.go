@@ -9,15 +9,15 @@ import (
 // Limits of a Directory. Texts are stored in chunks of 1 MiB, and longer ones in a chunk of their
 // own. A reference packs chunk number, offset and length into 64 bits.
 const (
-	MaxTextBytes = 1<<24 - 1
-	MaxTexts     = maxTagValue
+	MaxStringBytes = 1<<24 - 1
+	MaxStrings     = maxTagValue
 
-	textChunkBits  = 20
-	maxTextChunks  = 1 << 20
-	refChunkBits   = 13
-	refsPerChunk   = 1 << refChunkBits
-	directoryLoad  = 0.7
-	firstDirectory = 256
+	stringChunkBits = 20
+	maxStringChunks = 1 << 20
+	refChunkBits    = 13
+	refsPerChunk    = 1 << refChunkBits
+	directoryLoad   = 0.7
+	firstDirectory  = 256
 )
 
 // Directory numbers byte strings in the order of their first appearance: 0, 1, 2 and so on. The
@@ -60,7 +60,7 @@ func (d *Directory) Len() int { return int(d.count.Load()) }
 // Text returns the text of an ordinal below Len. It must not be modified.
 func (d *Directory) Text(ord uint32) []byte {
 	ref := (*d.refs.Load())[ord>>refChunkBits][ord&(refsPerChunk-1)]
-	off, n := ref>>24&(1<<textChunkBits-1), ref&MaxTextBytes
+	off, n := ref>>24&(1<<stringChunkBits-1), ref&MaxStringBytes
 	return (*d.texts.Load())[ref>>44][off : off+n : off+n]
 }
 
@@ -81,18 +81,18 @@ func (d *Directory) get(text []byte, tag uint32) (ord uint32, ok bool) {
 	return 0, false
 }
 
-// PrefetchTexts is how many texts Prefetch takes at once.
-const PrefetchTexts = 32
+// PrefetchStrings is how many texts Prefetch takes at once.
+const PrefetchStrings = 32
 
 // Prefetch brings what lookups of some texts need into the processor's cache. A lookup in a large directory waits for memory three
 // times in a row: for the slot, the reference and the text. Here, the waits of all texts overlap. It needs the lock of GetOrAdd.
 func (d *Directory) Prefetch(texts [][]byte) {
-	const cachedTexts = 50_000 // up to so many are mostly in the cache anyway
-	if d.Len() < cachedTexts {
+	const cachedStrings = 50_000 // up to so many are mostly in the cache anyway
+	if d.Len() < cachedStrings {
 		return
 	}
-	var tags [PrefetchTexts]uint32
-	var ords [PrefetchTexts]uint32
+	var tags [PrefetchStrings]uint32
+	var ords [PrefetchStrings]uint32
 	for i, text := range texts {
 		tags[i] = d.tag(text)
 	}
@@ -115,14 +115,14 @@ func (d *Directory) Prefetch(texts [][]byte) {
 }
 
 // GetOrAdd returns the ordinal of a text, and adds a copy of the text if it is new. It panics if
-// the text is longer than MaxTextBytes; callers limit ids.
+// the text is longer than MaxStringBytes; callers limit ids.
 func (d *Directory) GetOrAdd(text []byte) (ord uint32, added bool) {
 	tag := d.tag(text)
 	if ord, ok := d.get(text, tag); ok {
 		return ord, false
 	}
 	ord = d.count.Load()
-	if len(text) > MaxTextBytes || ord == MaxTexts {
+	if len(text) > MaxStringBytes || ord == MaxStrings {
 		panic(fmt.Sprintf("index: directory: text %d of %d bytes", ord, len(text)))
 	}
 	ref := d.store(text)
@@ -142,11 +142,11 @@ func (d *Directory) GetOrAdd(text []byte) (ord uint32, added bool) {
 func (d *Directory) store(text []byte) uint64 {
 	chunks := *d.texts.Load()
 	if len(text) > d.free || d.free == 0 { // an empty text also needs an offset within a chunk
-		size := 1 << textChunkBits
+		size := 1 << stringChunkBits
 		if len(text) > size/4 {
 			size = len(text) // the rest of the shared chunk stays available
 		}
-		if len(chunks) == maxTextChunks {
+		if len(chunks) == maxStringChunks {
 			panic(fmt.Sprintf("index: directory: %d chunks of texts", len(chunks)))
 		}
 		chunks = append(chunks[:len(chunks):len(chunks)], make([]byte, size))
@@ -170,7 +170,7 @@ func (d *Directory) store(text []byte) uint64 {
 // it gets a new one. The bytes stay in memory, since readers may still hold them. Text needs the
 // same lock as Forget.
 func (d *Directory) Forget(ord uint32) {
-	(*d.refs.Load())[ord>>refChunkBits][ord&(refsPerChunk-1)] &^= MaxTextBytes
+	(*d.refs.Load())[ord>>refChunkBits][ord&(refsPerChunk-1)] &^= MaxStringBytes
 }
 
 // Bytes returns the memory size. It needs the same lock as GetOrAdd.

@@ -104,7 +104,7 @@ func TestReadersSeeEveryTextBelowLenWhileTheWriterAdds(t *testing.T) {
 func TestAnEmptyTextAfterAFullChunkIsFound(t *testing.T) {
 	d := NewDirectory()
 	for range 4 {
-		d.GetOrAdd(bytes.Repeat([]byte{byte(d.Len())}, 1<<textChunkBits/4))
+		d.GetOrAdd(bytes.Repeat([]byte{byte(d.Len())}, 1<<stringChunkBits/4))
 	}
 	require.Zero(t, d.free)
 	d.GetOrAdd(nil)
@@ -116,10 +116,10 @@ func TestAnEmptyTextAfterAFullChunkIsFound(t *testing.T) {
 
 func TestATextBeyondTheBoundIsRefused(t *testing.T) {
 	d := NewDirectory()
-	long := make([]byte, MaxTextBytes+1)
-	ord, added := d.GetOrAdd(long[:MaxTextBytes])
+	long := make([]byte, MaxStringBytes+1)
+	ord, added := d.GetOrAdd(long[:MaxStringBytes])
 	require.True(t, added)
-	require.Equal(t, long[:MaxTextBytes], d.Text(ord))
+	require.Equal(t, long[:MaxStringBytes], d.Text(ord))
 	require.Panics(t, func() { d.GetOrAdd(long) })
 	require.Equal(t, 1, d.Len())
 }

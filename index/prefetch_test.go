@@ -10,7 +10,7 @@ import (
 func BenchmarkLookupsWithPrefetch(b *testing.B) {
 	for _, size := range []uint64{20_000, 4_000_000} {
 		d := NewDirectory()
-		texts := make([][]byte, PrefetchTexts)
+		texts := make([][]byte, PrefetchStrings)
 		for i := range texts {
 			texts[i] = make([]byte, 36)
 		}

@@ -22,7 +22,7 @@ func fileWithout(t *testing.T, n int, leftOut func(person uint32) bool) *Reader 
 	rows := Rows{Names: []string{"e"}, Name: make([]uint32, n)}
 	ids, numbers, ints, has := make([]batch.ID, n), make([]float64, n), make([]int64, n), make([]bool, n)
 	few, many, flags := make([]uint32, n), make([]uint32, n), make([]uint32, n)
-	texts := &batch.Texts{}
+	texts := &batch.Strings{}
 	for i := range n {
 		rows.Person = append(rows.Person, uint32(i/rowsOfPerson))
 		rows.Time = append(rows.Time, 20_000*MicrosPerDay+int64(i))
@@ -88,7 +88,7 @@ func readEveryWay(t *testing.T, c Column, from, to int) (said []any) {
 			say(c.CodeAt(from + i))
 			continue
 		}
-		text, _, err := c.TextAt(from+i, &x)
+		text, _, err := c.StringAt(from+i, &x)
 		say(string(text), err)
 	}
 	if c.c.form == formPlain {

@@ -133,11 +133,11 @@ func (w *Writer) appendFooter(dst []byte, meta Meta) []byte {
 	dst = binary.AppendUvarint(dst, meta.FirstIndex)
 	dst = binary.AppendUvarint(dst, meta.LastIndex)
 	dst = binary.AppendUvarint(dst, meta.IdentityIndex)
-	textIDs := byte(0)
-	if w.textIDs {
-		textIDs = 1
+	stringIDs := byte(0)
+	if w.stringIDs {
+		stringIDs = 1
 	}
-	dst = append(dst, textIDs)
+	dst = append(dst, stringIDs)
 	nameIdx := map[string]uint64{}
 	var names []string
 	for i := range w.sections {
@@ -197,5 +197,5 @@ func (w *Writer) appendStrings(dst []byte, texts []string) []byte {
 		bytes = append(bytes, t...)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(texts)))
-	return w.comp.AppendTexts(dst, lengths, bytes)
+	return w.comp.AppendStrings(dst, lengths, bytes)
 }

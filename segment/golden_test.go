@@ -47,9 +47,9 @@ func goldenFile(t *testing.T) []byte {
 	big := make([]int64, n)
 	has := make([]bool, n)
 	ids := make([]batch.ID, n)
-	isText := make([]bool, n)
-	idTexts := []byte("order-1")
-	var dict, plain, source, shape batch.Texts
+	isString := make([]bool, n)
+	idStrings := []byte("order-1")
+	var dict, plain, source, shape batch.Strings
 	dict.Append([]byte("red"))
 	dict.Append([]byte("green"))
 	source.Append([]byte("web"))
@@ -74,8 +74,8 @@ func goldenFile(t *testing.T) []byte {
 		ids[out] = batch.ID{Hi: 0x1111111111114000 + uint64(i), Lo: 0x8000000000000000 + uint64(n-i)<<32}
 	}
 	at := l.Out[2]
-	isText[at] = true
-	ids[at] = batch.ID{Hi: uint64(len(idTexts)), Lo: xxhash.Sum64String("order-1")}
+	isString[at] = true
+	ids[at] = batch.ID{Hi: uint64(len(idStrings)), Lo: xxhash.Sum64String("order-1")}
 	var b bytes.Buffer
 	w := NewWriter(&b, l)
 	w.Received(recv)
@@ -83,7 +83,7 @@ func goldenFile(t *testing.T) []byte {
 	w.Anons(anons)
 	w.Sources(sources, &source)
 	w.Shapes(shapes, &shape)
-	w.IDs(ids, isText, idTexts)
+	w.IDs(ids, isString, idStrings)
 	w.Text("context.label", batch.KindString, labels, &dict)
 	w.Text("context.note", batch.KindString, notes, &plain)
 	w.Bools("properties.flag", flags)
@@ -256,7 +256,7 @@ func goldenValues(t *testing.T) []byte {
 		plans[i] = uint32(i / 20)
 		flags[i] = uint32(1 + i%3/2)
 	}
-	var dict batch.Texts
+	var dict batch.Strings
 	dict.Append([]byte("red"))
 	dict.Append([]byte("green"))
 	var b bytes.Buffer

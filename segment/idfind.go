@@ -21,7 +21,7 @@ func (r *Reader) HasID(id batch.ID, text []byte) (bool, error) {
 	if err := r.loadIDs(); err != nil {
 		return false, err
 	}
-	if text != nil && !r.textIDs {
+	if text != nil && !r.stringIDs {
 		return false, nil
 	}
 	filters, err := r.loadIDFilters()
@@ -132,7 +132,7 @@ func (r *Reader) findIn(b []byte, n int, id batch.ID, text []byte, f func(at int
 func (r *Reader) sameID(rest []byte, n, at int, id batch.ID, text []byte) (bool, error) {
 	l := encoding.NewLane(rest)
 	if text != nil {
-		off, bytes, err := r.comp.ReadTexts(l, n)
+		off, bytes, err := r.comp.ReadStrings(l, n)
 		if err != nil {
 			return false, corrupt("ids: texts")
 		}

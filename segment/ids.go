@@ -50,8 +50,8 @@ type idPage struct {
 	ref     ref
 }
 
-func (d *idDir) uuidPages() int { return (d.uuids + idPageIDs - 1) / idPageIDs }
-func (d *idDir) textPages() int { return (d.rows - d.uuids + idPageIDs - 1) / idPageIDs }
+func (d *idDir) uuidPages() int   { return (d.uuids + idPageIDs - 1) / idPageIDs }
+func (d *idDir) stringPages() int { return (d.rows - d.uuids + idPageIDs - 1) / idPageIDs }
 
 // ids returns the number of ids in page p.
 func (d *idDir) ids(p int) int {
@@ -75,16 +75,16 @@ type idRow struct {
 	row uint16
 }
 
-// IDs writes the eventIds of all rows and their filter. isText and texts are as in batch.Batch;
-// isText may be nil.
-func (w *Writer) IDs(ids []batch.ID, isText []bool, texts []byte) {
+// IDs writes the eventIds of all rows and their filter. isString and texts are as in batch.Batch;
+// isString may be nil.
+func (w *Writer) IDs(ids []batch.ID, isString []bool, texts []byte) {
 	filter := index.NewBloom(len(ids), filterBitsPerID)
 	var uuids, plain, spare []idRow
 	for from := 0; from < len(ids); from += idBlockRows {
 		to := min(from+idBlockRows, len(ids))
 		uuids, plain = uuids[:0], plain[:0]
 		for i := from; i < to; i++ {
-			text := isText != nil && isText[i]
+			text := isString != nil && isString[i]
 			filter.Add(ids[i].Hash(text))
 			if text {
 				plain = append(plain, idRow{ids[i], uint16(i - from)})
@@ -109,11 +109,11 @@ func (w *Writer) IDs(ids []batch.ID, isText []bool, texts []byte) {
 		}
 		for at := 0; at < len(plain); at += idPageIDs {
 			page := plain[at:min(at+idPageIDs, len(plain))]
-			dir.pages = append(dir.pages, idPage{page[0].id.Lo, w.region(w.appendTextIDs(w.block[:0], page, texts))})
+			dir.pages = append(dir.pages, idPage{page[0].id.Lo, w.region(w.appendStringIDs(w.block[:0], page, texts))})
 		}
 		w.ids = append(w.ids, dir)
 	}
-	w.textIDs = isText != nil && slices.Contains(isText, true)
+	w.stringIDs = isString != nil && slices.Contains(isString, true)
 	w.filter = w.region(filter.AppendTo(nil))
 }
 
@@ -202,19 +202,19 @@ func (w *Writer) appendUUIDs(b []byte, rows []idRow) []byte {
 	return encoding.AppendLane(b, words, false)
 }
 
-func (w *Writer) appendTextIDs(b []byte, rows []idRow, texts []byte) []byte {
+func (w *Writer) appendStringIDs(b []byte, rows []idRow, texts []byte) []byte {
 	b = w.appendGaps(b, rows)
 	var lengths []uint32
 	var bytes []byte
 	for i := range rows {
-		t := idText(rows[i].id, texts)
+		t := idString(rows[i].id, texts)
 		lengths = append(lengths, uint32(len(t)))
 		bytes = append(bytes, t...)
 	}
-	return w.comp.AppendTexts(b, lengths, bytes)
+	return w.comp.AppendStrings(b, lengths, bytes)
 }
 
-func idText(id batch.ID, texts []byte) []byte {
+func idString(id batch.ID, texts []byte) []byte {
 	off := id.Hi >> 16
 	return texts[off : off+id.Hi&0xffff]
 }
@@ -223,7 +223,7 @@ func idText(id batch.ID, texts []byte) []byte {
 type idsOfPage struct {
 	lo    []uint64
 	hi    []uint64
-	texts batch.Texts
+	texts batch.Strings
 }
 
 func (r *Reader) decodeIDs(b []byte, n int, uuids bool) (*idsOfPage, error) {
@@ -251,11 +251,11 @@ func (r *Reader) decodeIDs(b []byte, n int, uuids bool) (*idsOfPage, error) {
 		}
 		return p, nil
 	}
-	off, bytes, err := r.comp.ReadTexts(l, n)
+	off, bytes, err := r.comp.ReadStrings(l, n)
 	if err != nil {
 		return nil, corrupt("ids: texts")
 	}
-	p.texts = batch.Texts{Off: off, Bytes: bytes}
+	p.texts = batch.Strings{Off: off, Bytes: bytes}
 	return p, nil
 }
 
@@ -305,14 +305,14 @@ func (r *Reader) eachHashIn(dir *idDir, f func(hash uint64)) error {
 
 // IDs holds the ids of a range of rows.
 type IDs struct {
-	IDs   []batch.ID
-	Texts [][]byte // nil for UUIDs; nil if all ids are UUIDs
+	IDs     []batch.ID
+	Strings [][]byte // nil for UUIDs; nil if all ids are UUIDs
 }
 
 // AppendText appends the text of id i.
 func (x *IDs) AppendText(dst []byte, i int) []byte {
-	if x.Texts != nil && x.Texts[i] != nil {
-		return append(dst, x.Texts[i]...)
+	if x.Strings != nil && x.Strings[i] != nil {
+		return append(dst, x.Strings[i]...)
 	}
 	return batch.AppendUUID(dst, x.IDs[i])
 }
@@ -322,10 +322,10 @@ func (x *IDs) set(i int, page *idsOfPage, at int) {
 		x.IDs[i] = batch.ID{Hi: page.hi[at], Lo: page.lo[at]}
 		return
 	}
-	if x.Texts == nil {
-		x.Texts = make([][]byte, len(x.IDs))
+	if x.Strings == nil {
+		x.Strings = make([][]byte, len(x.IDs))
 	}
-	x.Texts[i] = page.texts.At(at)
+	x.Strings[i] = page.texts.At(at)
 }
 
 // IDs returns the ids of the rows [from, to) of the file, counted as in Section.FirstRow.

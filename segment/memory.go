@@ -42,7 +42,7 @@ type memory struct {
 	written bytes.Buffer // since the last chunk
 
 	chunks atomic.Pointer[[]chunk] // ascending
-	texts  sync.Map                // dictKey -> *batch.Texts
+	texts  sync.Map                // dictKey -> *batch.Strings
 }
 
 // chunk is what was written at once. bytes are followed by Pad readable ones.
@@ -149,7 +149,7 @@ func (r *Reader) load(needs ...Need) error {
 	for _, need := range filled {
 		if need.Of == NeedIDs {
 			r.ids = m.w.ids
-			r.textIDs = m.w.textIDs
+			r.stringIDs = m.w.stringIDs
 			r.filter = m.w.filter
 		}
 		m.have.Store(need, struct{}{})

@@ -73,8 +73,8 @@ func (s *Section) ReceivedAt(row int) (int64, error) {
 	return v * unit, nil
 }
 
-// TextAt returns the text of a row. ok is false if it has none. The bytes must not be modified.
-func (c Column) TextAt(row int, x *Scratch) (text []byte, ok bool, err error) {
+// StringAt returns the text of a row. ok is false if it has none. The bytes must not be modified.
+func (c Column) StringAt(row int, x *Scratch) (text []byte, ok bool, err error) {
 	if c.isBlank(row) {
 		return nil, false, nil
 	}

@@ -27,18 +27,18 @@ type Reader struct {
 	file  uint64 // key in the cache
 	comp  *encoding.Compressor
 
-	version  uint32
-	meta     Meta
-	textIDs  bool
-	paths    []string
-	pathIdx  map[string]uint32
-	sections []Section
-	days     []dayDir
-	persons  []atomic.Pointer[index.Persons] // by day
-	dicts    map[dictKey]*dictionary
-	ids      []idDir
-	filter   ref
-	rows     int
+	version   uint32
+	meta      Meta
+	stringIDs bool
+	paths     []string
+	pathIdx   map[string]uint32
+	sections  []Section
+	days      []dayDir
+	persons   []atomic.Pointer[index.Persons] // by day
+	dicts     map[dictKey]*dictionary
+	ids       []idDir
+	filter    ref
+	rows      int
 
 	footerLen uint32
 
@@ -64,7 +64,7 @@ type dictionary struct {
 	mu sync.Mutex
 	// texts are those that were decoded last, as long as a query uses them. The cache may drop them, and segments in
 	// memory have none.
-	texts weak.Pointer[batch.Texts]
+	texts weak.Pointer[batch.Strings]
 }
 
 var readCompressor = sync.OnceValue(encoding.NewCompressor)
@@ -137,7 +137,7 @@ func (r *Reader) readStrings(l *encoding.Lane) []string {
 	if l.Err() != nil || n > len(l.Rest())*256 {
 		return nil
 	}
-	off, b, err := r.comp.ReadTexts(l, n)
+	off, b, err := r.comp.ReadStrings(l, n)
 	if err != nil {
 		return nil
 	}
@@ -161,7 +161,7 @@ func readRef(l *encoding.Lane) ref {
 func (r *Reader) parseFooter(b []byte) error {
 	l := encoding.NewLane(b)
 	r.meta = Meta{FirstIndex: l.Uvarint(), LastIndex: l.Uvarint(), IdentityIndex: l.Uvarint()}
-	r.textIDs = l.Byte() == 1
+	r.stringIDs = l.Byte() == 1
 	names := r.readStrings(l)
 	r.paths = r.readStrings(l)
 	r.pathIdx = make(map[string]uint32, len(r.paths))
@@ -224,7 +224,7 @@ func (r *Reader) parseFooter(b []byte) error {
 		d.rows = l.Count(idBlockRows)
 		d.uuids = l.Count(d.rows)
 		d.place = readRef(l)
-		d.pages = make([]idPage, d.uuidPages()+d.textPages())
+		d.pages = make([]idPage, d.uuidPages()+d.stringPages())
 		for p := range d.pages {
 			if lo := l.Bytes(8); lo != nil {
 				d.pages[p].firstLo = binary.LittleEndian.Uint64(lo)
@@ -421,17 +421,17 @@ func (r *Reader) eachBlock(c *column, rows, from, to int, f func(block []byte, f
 // decodedBlock is a bit of the cache keys of decoded blocks, which no offset has.
 const decodedBlock = 1 << 63
 
-// blockTexts returns the texts of a block without a dictionary, which begins with the given row.
-func (r *Reader) blockTexts(c *column, l *encoding.Lane, first, n int) (*batch.Texts, error) {
+// blockStrings returns the texts of a block without a dictionary, which begins with the given row.
+func (r *Reader) blockStrings(c *column, l *encoding.Lane, first, n int) (*batch.Strings, error) {
 	k := cacheKey{r.file, decodedBlock | c.off + uint64(first/blockRows)} // a block has at least one byte
 	if v, ok := r.cache.get(k); ok {
-		return v.decoded.(*batch.Texts), nil
+		return v.decoded.(*batch.Strings), nil
 	}
-	off, bytes, err := r.comp.ReadTexts(l, n)
+	off, bytes, err := r.comp.ReadStrings(l, n)
 	if err != nil {
 		return nil, corrupt("texts of column %d", c.path)
 	}
-	t := &batch.Texts{Off: off, Bytes: bytes}
+	t := &batch.Strings{Off: off, Bytes: bytes}
 	if r.held.Load() == nil {
 		r.cache.set(k, cached{decoded: t, bytes: uint32(4*len(off) + len(bytes))})
 	}
@@ -439,10 +439,10 @@ func (r *Reader) blockTexts(c *column, l *encoding.Lane, first, n int) (*batch.T
 }
 
 // dict returns the file's dictionary of a path and kind.
-func (r *Reader) dict(path uint32, kind batch.Kind) (*batch.Texts, error) {
+func (r *Reader) dict(path uint32, kind batch.Kind) (*batch.Strings, error) {
 	if r.memory != nil {
 		if t, ok := r.memory.texts.Load(dictKey{path, kind}); ok {
-			return t.(*batch.Texts), nil
+			return t.(*batch.Strings), nil
 		}
 	}
 	d, ok := r.dicts[dictKey{path, kind}]
@@ -462,15 +462,15 @@ func (r *Reader) dict(path uint32, kind batch.Kind) (*batch.Texts, error) {
 	return t, nil
 }
 
-func (r *Reader) decodeDict(ref ref, path uint32) (*batch.Texts, error) {
+func (r *Reader) decodeDict(ref ref, path uint32) (*batch.Strings, error) {
 	k := cacheKey{r.file, ref.off}
 	if v, ok := r.cache.get(k); ok {
-		return v.decoded.(*batch.Texts), nil
+		return v.decoded.(*batch.Strings), nil
 	}
 	h := r.held.Load()
 	if h != nil {
 		if t, ok := h.texts.Load(ref.off); ok {
-			return t.(*batch.Texts), nil
+			return t.(*batch.Strings), nil
 		}
 	}
 	b, err := r.regionIn(h, ref)
@@ -479,11 +479,11 @@ func (r *Reader) decodeDict(ref ref, path uint32) (*batch.Texts, error) {
 	}
 	l := encoding.NewLane(b)
 	n := l.Count(r.rows)
-	off, bytes, err := r.comp.ReadTexts(l, n)
+	off, bytes, err := r.comp.ReadStrings(l, n)
 	if err != nil {
 		return nil, fmt.Errorf("read segment %s: %w", r.name, corrupt("dictionary of %s", r.paths[path]))
 	}
-	t := &batch.Texts{Off: off, Bytes: bytes}
+	t := &batch.Strings{Off: off, Bytes: bytes}
 	if h != nil {
 		h.texts.Store(ref.off, t)
 		return t, nil

@@ -359,7 +359,7 @@ func (c Column) Present() int { return c.c.present }
 func (c Column) Bounds() (lo, hi float64) { return c.c.min, c.c.max }
 
 // Dict returns the dictionary of a text column, or nil if its texts are stored inline.
-func (c Column) Dict() (*batch.Texts, error) {
+func (c Column) Dict() (*batch.Strings, error) {
 	if c.c.form != formDict {
 		return nil, nil
 	}
@@ -368,7 +368,7 @@ func (c Column) Dict() (*batch.Texts, error) {
 
 // Codes reads the rows [from, to). For text: 0 for no value, otherwise 1 + index into the returned
 // texts. For booleans: 0 for no value, 1 false, 2 true. For nulls: 0 or 1.
-func (c Column) Codes(dst []uint32, from, to int, x *Scratch) (*batch.Texts, error) {
+func (c Column) Codes(dst []uint32, from, to int, x *Scratch) (*batch.Strings, error) {
 	if c.c.blank != nil {
 		return c.c.blank.codes(dst, from, to, x)
 	}
@@ -394,8 +394,8 @@ func (c Column) Codes(dst []uint32, from, to int, x *Scratch) (*batch.Texts, err
 	return nil, corrupt("column of form %d has no codes", c.c.form)
 }
 
-func (c Column) plain(dst []uint32, from, to int, x *Scratch) (*batch.Texts, error) {
-	texts := &batch.Texts{Off: []uint32{0}}
+func (c Column) plain(dst []uint32, from, to int, x *Scratch) (*batch.Strings, error) {
+	texts := &batch.Strings{Off: []uint32{0}}
 	err := c.s.r.eachBlock(c.c, c.s.rows, from, to, func(b []byte, first, n int) error {
 		x.Blocks++
 		l := encoding.NewLane(b)
@@ -407,12 +407,12 @@ func (c Column) plain(dst []uint32, from, to int, x *Scratch) (*batch.Texts, err
 		for _, has := range x.codes {
 			present += int(has & 1)
 		}
-		block, err := c.s.r.blockTexts(c.c, l, first, present)
+		block, err := c.s.r.blockStrings(c.c, l, first, present)
 		if err != nil {
 			return err
 		}
 		if texts.Len() == 0 && first >= from && first+n <= to { // the usual case: a whole block
-			*texts = batch.Texts{Off: slices.Clip(block.Off), Bytes: slices.Clip(block.Bytes)} // others use it, too
+			*texts = batch.Strings{Off: slices.Clip(block.Off), Bytes: slices.Clip(block.Bytes)} // others use it, too
 			code := uint32(0)
 			out := dst[first-from : first-from+n]
 			for i, has := range x.codes {

@@ -70,7 +70,7 @@ func (m *model) write(t testing.TB) []byte {
 	codes := make([]uint32, n)
 	flags := make([]uint32, n)
 	users := make([]uint32, n)
-	var dict batch.Texts
+	var dict batch.Strings
 	for i, out := range l.Out {
 		m.order[out] = i
 		ids[out] = m.ids[i]
@@ -276,7 +276,7 @@ func checkPicks(t *testing.T, r *rand.Rand, s *segment.Section, x *segment.Scrat
 	}
 }
 
-func (m *model) readColumns(t *testing.T, s *segment.Section, nums []float64, codes, flags []uint32, from, to int, x *segment.Scratch) (texts *batch.Texts) {
+func (m *model) readColumns(t *testing.T, s *segment.Section, nums []float64, codes, flags []uint32, from, to int, x *segment.Scratch) (texts *batch.Strings) {
 	t.Helper()
 	for i := range nums {
 		nums[i] = math.NaN()
@@ -293,7 +293,7 @@ func (m *model) readColumns(t *testing.T, s *segment.Section, nums []float64, co
 		case "properties.label":
 			texts, err = c.Codes(codes, from, to, x)
 			require.NoError(t, err)
-			one, ok, err := c.TextAt(from, x)
+			one, ok, err := c.StringAt(from, x)
 			require.NoError(t, err)
 			require.Equal(t, codes[0] != 0, ok)
 			if ok {

@@ -18,7 +18,7 @@ type codedColumn struct {
 	path  string
 	kind  batch.Kind
 	codes []uint32
-	dict  *batch.Texts
+	dict  *batch.Strings
 }
 
 // codedFile writes n rows of one day and some names with columns of all sorts of codes.
@@ -39,7 +39,7 @@ func codedFile(t testing.TB, r *rand.Rand, n, names int) ([]byte, []codedColumn)
 	w.IDs(ids, nil, nil)
 	var columns []codedColumn
 	for i, distinct := range []int{1, 2, 3, 14, 60, 250, 300, 2000} {
-		c := codedColumn{path: fmt.Sprintf("properties.p%d", i), kind: batch.KindString, codes: make([]uint32, n), dict: &batch.Texts{}}
+		c := codedColumn{path: fmt.Sprintf("properties.p%d", i), kind: batch.KindString, codes: make([]uint32, n), dict: &batch.Strings{}}
 		for v := range distinct {
 			c.dict.Append(fmt.Appendf(nil, "text %d", v))
 		}

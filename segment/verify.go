@@ -305,17 +305,17 @@ func (v *verifier) ids() error {
 	seen := make(map[batch.ID]int, v.r.rows) // 1 + row
 	texts := map[string]int{}
 	for i, id := range all.IDs {
-		isText := all.Texts != nil && all.Texts[i] != nil
-		if isText {
-			id = batch.ID{Lo: xxhash.Sum64(all.Texts[i])}
+		isString := all.Strings != nil && all.Strings[i] != nil
+		if isString {
+			id = batch.ID{Lo: xxhash.Sum64(all.Strings[i])}
 		}
-		if !filter.Has(id.Hash(isText)) {
+		if !filter.Has(id.Hash(isString)) {
 			return corrupt("the filter does not contain the id of row %d", i)
 		}
 		before := seen[id]
-		if isText {
-			before = texts[string(all.Texts[i])]
-			texts[string(all.Texts[i])] = i + 1
+		if isString {
+			before = texts[string(all.Strings[i])]
+			texts[string(all.Strings[i])] = i + 1
 		} else {
 			seen[id] = i + 1
 		}

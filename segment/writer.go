@@ -28,15 +28,15 @@ type Writer struct {
 	block []byte   // current block
 	sizes []uint32 // sizes of the blocks in page
 
-	paths    []string
-	pathIdx  map[string]uint32
-	sections []sectionDir
-	persons  []*index.Persons // by section
-	days     []dayDir
-	dicts    []dictDir
-	ids      []idDir
-	filter   ref
-	textIDs  bool
+	paths     []string
+	pathIdx   map[string]uint32
+	sections  []sectionDir
+	persons   []*index.Persons // by section
+	days      []dayDir
+	dicts     []dictDir
+	ids       []idDir
+	filter    ref
+	stringIDs bool
 
 	scratchInts   []int64
 	scratchGaps   []uint64
@@ -210,14 +210,14 @@ func (w *Writer) Users(refs []uint32) { w.codes("", kindUser, refs, formCodes) }
 func (w *Writer) Anons(refs []uint32) { w.codes("", kindAnon, refs, formCodes) }
 
 // Sources writes the source of each row: 0 for none, otherwise 1 + index into dict.
-func (w *Writer) Sources(codes []uint32, dict *batch.Texts) { w.text("", kindSource, codes, dict) }
+func (w *Writer) Sources(codes []uint32, dict *batch.Strings) { w.text("", kindSource, codes, dict) }
 
 // Shapes writes the shape of each row, like Sources.
-func (w *Writer) Shapes(codes []uint32, dict *batch.Texts) { w.text("", kindShape, codes, dict) }
+func (w *Writer) Shapes(codes []uint32, dict *batch.Strings) { w.text("", kindShape, codes, dict) }
 
 // Text writes a text column: 0 for no value, otherwise 1 + index into dict. It is stored with a
 // dictionary if that is smaller.
-func (w *Writer) Text(path string, kind batch.Kind, codes []uint32, dict *batch.Texts) {
+func (w *Writer) Text(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
 	w.text(path, kind, codes, dict)
 }
 
@@ -249,7 +249,7 @@ func (w *Writer) codes(path string, kind batch.Kind, codes []uint32, form byte) 
 	}
 }
 
-func (w *Writer) text(path string, kind batch.Kind, codes []uint32, dict *batch.Texts) {
+func (w *Writer) text(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
 	present, distinct := 0, 0
 	remap := make([]uint32, dict.Len()+1) // given code to code in the file, by first use
 	for _, c := range codes {
@@ -285,9 +285,9 @@ func (w *Writer) text(path string, kind batch.Kind, codes []uint32, dict *batch.
 }
 
 // dictionary writes the texts of dict that are used.
-func (w *Writer) dictionary(path string, kind batch.Kind, dict *batch.Texts, used []uint32) {
+func (w *Writer) dictionary(path string, kind batch.Kind, dict *batch.Strings, used []uint32) {
 	if w.memory != nil {
-		texts := &batch.Texts{Off: make([]uint32, 0, len(used)+1)}
+		texts := &batch.Strings{Off: make([]uint32, 0, len(used)+1)}
 		for _, d := range used {
 			texts.Append(dict.At(int(d)))
 		}
@@ -302,14 +302,14 @@ func (w *Writer) dictionary(path string, kind batch.Kind, dict *batch.Texts, use
 		bytes = append(bytes, t...)
 	}
 	body := binary.AppendUvarint(nil, uint64(len(used)))
-	body = w.comp.AppendTexts(body, lengths, bytes)
+	body = w.comp.AppendStrings(body, lengths, bytes)
 	w.dicts = append(w.dicts, dictDir{path: w.path(path), kind: kind, ref: w.region(body)})
 }
 
 // plain writes texts that rarely repeat:
 //
 //	| lane of 0 absent, 1 present | lane of lengths | blob |
-func (w *Writer) plain(path string, kind batch.Kind, codes []uint32, dict *batch.Texts) {
+func (w *Writer) plain(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
 	var has, lengths []uint32
 	var bytes []byte
 	for s, span := range w.layout.Sections {
@@ -343,7 +343,7 @@ func (w *Writer) plain(path string, kind batch.Kind, codes []uint32, dict *batch
 				}
 			}
 			w.block = encoding.AppendLane(w.block, has, false)
-			w.block = w.comp.AppendTexts(w.block, lengths, bytes)
+			w.block = w.comp.AppendStrings(w.block, lengths, bytes)
 		})
 		c.path = w.path(path)
 		c.kind = kind

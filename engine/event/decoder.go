@@ -101,7 +101,7 @@ func (d *Decoder) Full() bool {
 }
 
 // EventID appends the eventId of a row to dst.
-func (d *Decoder) EventID(dst []byte, row int) []byte { return d.b.IDText(dst, row) }
+func (d *Decoder) EventID(dst []byte, row int) []byte { return d.b.IDString(dst, row) }
 
 // Rollback removes the events from row rows on.
 func (d *Decoder) Rollback(rows int) {
@@ -280,7 +280,7 @@ func (d *Decoder) commit(p int, newID func() [16]byte) (row int, assigned bool) 
 	if d.limits.Placeholders != nil && d.hasBothIDs() {
 		if id := d.ignorePlaceholder(); id != nil {
 			d.draft.RemoveAt(markIgnoredID)
-			d.draft.AddText(markIgnoredID, id)
+			d.draft.AddString(markIgnoredID, id)
 		}
 	}
 	if d.repaired.end > 0 {
@@ -305,7 +305,7 @@ func (d *Decoder) commit(p int, newID func() [16]byte) (row int, assigned bool) 
 		text := d.text(f.id)
 		var isUUID bool
 		if head.ID, isUUID = batch.ParseUUID(text); !isUUID {
-			head.IDText = text
+			head.IDString = text
 		}
 	}
 	row = d.b.AddRow(&head)
@@ -348,7 +348,7 @@ func (d *Decoder) push(n *node, kind batch.Kind, bits uint64, next int) int {
 	return next
 }
 
-func (d *Decoder) pushText(n *node, kind batch.Kind, s span, next int) int {
+func (d *Decoder) pushString(n *node, kind batch.Kind, s span, next int) int {
 	return d.push(n, kind, uint64(s.off)<<32|uint64(s.n), next)
 }
 

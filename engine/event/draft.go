@@ -211,14 +211,14 @@ func (g *Draft) Has(path string) bool { return g.d.at(path).stamp == g.d.seq }
 // HasAt is Has without a lookup of the path.
 func (g *Draft) HasAt(p *Place) bool { return g.d.atPlace(p).stamp == g.d.seq }
 
-// SetText replaces value i with a string.
-func (g *Draft) SetText(i int, text []byte) { g.setText(i, batch.KindString, text) }
+// SetString replaces value i with a string.
+func (g *Draft) SetString(i int, text []byte) { g.setString(i, batch.KindString, text) }
 
 // SetJSON replaces value i with compact JSON: an array, or an object that is not split into
 // columns.
-func (g *Draft) SetJSON(i int, text []byte) { g.setText(i, batch.KindJSON, text) }
+func (g *Draft) SetJSON(i int, text []byte) { g.setString(i, batch.KindJSON, text) }
 
-func (g *Draft) setText(i int, kind batch.Kind, text []byte) {
+func (g *Draft) setString(i int, kind batch.Kind, text []byte) {
 	d := g.d
 	from := len(d.scratch)
 	d.scratch = append(d.scratch, text...)
@@ -239,24 +239,24 @@ func (g *Draft) RemoveAt(path string) {
 	}
 }
 
-// AddText adds a string under context, at a free path. It returns false if the event has too many
+// AddString adds a string under context, at a free path. It returns false if the event has too many
 // values or the text is too long.
-func (g *Draft) AddText(path string, text []byte) bool {
-	return g.addText(g.d.at(path), text)
+func (g *Draft) AddString(path string, text []byte) bool {
+	return g.addString(g.d.at(path), text)
 }
 
-// AddTextAt is AddText without a lookup of the path.
-func (g *Draft) AddTextAt(p *Place, text []byte) bool { return g.addText(g.d.atPlace(p), text) }
+// AddStringAt is AddString without a lookup of the path.
+func (g *Draft) AddStringAt(p *Place, text []byte) bool { return g.addString(g.d.atPlace(p), text) }
 
-func (g *Draft) addText(n *node, text []byte) bool {
+func (g *Draft) addString(n *node, text []byte) bool {
 	if len(text) > g.d.limits.StringBytes || !g.add(n, batch.KindString, 0) {
 		return false
 	}
-	g.SetText(len(g.d.leaves)-1, text)
+	g.SetString(len(g.d.leaves)-1, text)
 	return true
 }
 
-// AddBool is AddText for a boolean.
+// AddBool is AddString for a boolean.
 func (g *Draft) AddBool(path string, v bool) bool {
 	var bits uint64
 	if v {
@@ -265,7 +265,7 @@ func (g *Draft) AddBool(path string, v bool) bool {
 	return g.add(g.d.at(path), batch.KindBool, bits)
 }
 
-// AddNumber is AddText for a number.
+// AddNumber is AddString for a number.
 func (g *Draft) AddNumber(path string, v float64) bool {
 	return g.add(g.d.at(path), batch.KindNumber, math.Float64bits(v))
 }

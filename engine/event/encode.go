@@ -76,7 +76,7 @@ func appendJSON(dst []byte, e *Row, appendLeaves func(dst []byte, leaves []Leaf)
 		if empty == nullMember {
 			dst = append(dst, "null"...)
 		} else {
-			dst = append(dst, emptyTexts[i]...)
+			dst = append(dst, emptyStrings[i]...)
 		}
 	}
 	dst = appendLeaves(dst, e.Leaves)

@@ -19,7 +19,7 @@ func (d *Decoder) jsonLeaf(p int, n *node, depth int) int {
 		d.scratch = appendCompact(d.scratch, d.data[p:end])
 		s = span{uint32(from) | inScratch, uint32(len(d.scratch) - from)}
 	}
-	return d.pushText(n, batch.KindJSON, s, end)
+	return d.pushString(n, batch.KindJSON, s, end)
 }
 
 // jsonValue validates the value at p and returns the index after it, or -1. It sets d.spaced if it

@@ -326,7 +326,7 @@ func (d *Decoder) value(p int, n *node, depth int) int {
 			return d.fail(CodeStringTooLong, p, "%.300s has %d bytes, the limit is %d", n.path, s.n,
 				d.limits.StringBytes)
 		}
-		return d.pushText(n, batch.KindString, s, next)
+		return d.pushString(n, batch.KindString, s, next)
 	case '{':
 		if depth == 1 || !n.flat {
 			return d.jsonLeaf(p, n, depth)

@@ -108,13 +108,13 @@ func (d *Decoder) markRepairs() {
 			}
 		}
 		d.draft.RemoveAt(markRepaired)
-		if d.draft.AddText(markRepaired, nil) {
+		if d.draft.AddString(markRepaired, nil) {
 			d.draft.SetJSON(len(d.leaves)-1, kinds.JSON())
 		}
 	}
 	if len(d.repaired.sentTime) > 0 {
 		d.draft.RemoveAt(markSentTime)
-		d.draft.AddText(markSentTime, d.repaired.sentTime)
+		d.draft.AddString(markSentTime, d.repaired.sentTime)
 	}
 }
 
@@ -133,10 +133,10 @@ func Repair(object []byte, ids map[string]bool) (valid []byte, kinds Repairs, ok
 	return r.out, r.kinds, true
 }
 
-// ValidText returns a text in UTF-8, and the text itself if it is. Other texts are read as Latin-1.
-func ValidText(text []byte) []byte {
+// ValidString returns a text in UTF-8, and the text itself if it is. Other texts are read as Latin-1.
+func ValidString(text []byte) []byte {
 	r := repairer{}
-	return r.validText(text)
+	return r.validString(text)
 }
 
 // NormalizeTime returns a time in any format with ASCII digits, and without the Buddhist calendar if it begins
@@ -194,7 +194,7 @@ func (r *repairer) value(p, depth int) int {
 		end := skipValue(r.in, p)
 		if end >= 0 {
 			r.kinds |= RepairedDepth
-			r.out = appendString(r.out, r.validText(r.in[p:end]))
+			r.out = appendString(r.out, r.validString(r.in[p:end]))
 		}
 		return end
 	case c == '{':
@@ -368,7 +368,7 @@ func (r *repairer) string(p int) int {
 		c := r.in[p]
 		switch {
 		case c == '"':
-			r.text = r.validText(text)
+			r.text = r.validString(text)
 			return p + 1
 		case c < ' ':
 			r.kinds |= RepairedControl
@@ -420,9 +420,9 @@ func (r *repairer) appendLost(dst, sent []byte) []byte {
 // firstLatin1 is the first printable character of Latin-1 beyond ASCII.
 const firstLatin1 = 0xa0
 
-// validText returns a text in UTF-8. Single bytes that are no UTF-8 are read as Latin-1, unless other
+// validString returns a text in UTF-8. Single bytes that are no UTF-8 are read as Latin-1, unless other
 // characters of the text are UTF-8; then the text was damaged.
-func (r *repairer) validText(text []byte) []byte {
+func (r *repairer) validString(text []byte) []byte {
 	if utf8.Valid(text) {
 		return text
 	}

@@ -8,7 +8,7 @@ import (
 
 // RowOf returns a row of a batch with its source. It shares the batch's texts.
 func RowOf(b *batch.Batch, row int) *Row {
-	e := &Row{ID: b.IDText(nil, row), Time: b.Times[row]}
+	e := &Row{ID: b.IDString(nil, row), Time: b.Times[row]}
 	e.Name, _ = b.Names.At(row)
 	e.UserID, _ = b.Users.At(row)
 	e.AnonymousID, _ = b.Anons.At(row)
@@ -33,7 +33,7 @@ func EachRow(b *batch.Batch, f func(e *Row) error) error {
 	next := make([]int, len(b.Columns)) // value of each column
 	e := &Row{}
 	for row := range b.N {
-		e.ID = b.IDText(e.ID[:0], row)
+		e.ID = b.IDString(e.ID[:0], row)
 		e.Time = b.Times[row]
 		e.Name, _ = b.Names.At(row)
 		e.UserID, _ = b.Users.At(row)

@@ -38,7 +38,7 @@ const (
 var (
 	emptyLetters = [...]byte{notEmpty: '.', nullMember: 'n', emptyValue: 'e'}
 	emptyNames   = [4]string{"userId", "anonymousId", "properties", "context"}
-	emptyTexts   = [4]string{`""`, `""`, `{}`, `{}`}
+	emptyStrings = [4]string{`""`, `""`, `{}`, `{}`}
 )
 
 func (s *shape) appendText(dst, extra []byte) []byte {

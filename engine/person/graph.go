@@ -126,7 +126,7 @@ func (x *Graph) Observe(userID, anonID []byte) (person, user, anon uint32) {
 	return person, user, anon
 }
 
-// Prefetch makes the next calls of Observe with these ids faster, of which there may be index.PrefetchTexts each. The caller holds
+// Prefetch makes the next calls of Observe with these ids faster, of which there may be index.PrefetchStrings each. The caller holds
 // the lock.
 func (x *Graph) Prefetch(userIDs, anonIDs [][]byte) {
 	x.users.Prefetch(userIDs)

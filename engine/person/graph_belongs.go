@@ -18,11 +18,11 @@ func (x *Graph) BelongsTo(person, userRef, anonRef uint32) []byte {
 		return nil
 	}
 	user, _ := x.User(person, userRef)
-	hasUser := x.UserText(person, userRef) != nil
+	hasUser := x.UserID(person, userRef) != nil
 	if hasUser && x.canon[x.userPerson[user]] == current {
 		return nil
 	}
-	device := x.AnonText(person, anonRef)
+	device := x.AnonymousID(person, anonRef)
 	anon, _ := x.Anon(person, anonRef)
 	isOfDevice := device != nil && x.anonPerson[anon] != noPerson && x.canon[x.anonPerson[anon]] == current
 	switch {

@@ -8,7 +8,7 @@ type Past struct {
 	*Graph
 	persons map[uint32]pastPerson // deleted since
 	// forgotten since, by ordinal
-	userTexts, anonTexts map[uint32][]byte
+	userStrings, anonStrings map[uint32][]byte
 }
 
 // pastPerson has the values of personUser and personHead before a deletion.
@@ -18,7 +18,7 @@ type pastPerson struct{ user, head uint32 }
 func (x *Graph) Remember() *Past {
 	x.Lock()
 	defer x.Unlock()
-	p := &Past{Graph: x, persons: map[uint32]pastPerson{}, userTexts: map[uint32][]byte{}, anonTexts: map[uint32][]byte{}}
+	p := &Past{Graph: x, persons: map[uint32]pastPerson{}, userStrings: map[uint32][]byte{}, anonStrings: map[uint32][]byte{}}
 	x.pasts = append(x.pasts, p)
 	return p
 }
@@ -38,11 +38,11 @@ func (p *Past) keep(e *Erasure, anons []uint32) {
 		}
 	}
 	if user := p.personUser[e.Person]; user != 0 {
-		p.userTexts[user-1] = e.User
+		p.userStrings[user-1] = e.User
 	}
 	for i, anon := range anons {
 		if len(e.Anons[i]) > 0 {
-			p.anonTexts[anon] = e.Anons[i]
+			p.anonStrings[anon] = e.Anons[i]
 		}
 	}
 }
@@ -55,8 +55,8 @@ func (p *Past) person(person uint32) (was pastPerson, named bool) {
 	return pastPerson{p.personUser[person], p.personHead[person]}, !p.nameless.Contains(person)
 }
 
-// UserText is Graph.UserText at the time of Remember.
-func (p *Past) UserText(person, ref uint32) []byte {
+// UserID is Graph.UserID at the time of Remember.
+func (p *Past) UserID(person, ref uint32) []byte {
 	was, named := p.person(person)
 	user, ok := p.User(person, ref)
 	if ref == 1 { // the person's own
@@ -65,14 +65,14 @@ func (p *Past) UserText(person, ref uint32) []byte {
 	if !ok || !named {
 		return nil
 	}
-	if text, ok := p.userTexts[user]; ok {
+	if text, ok := p.userStrings[user]; ok {
 		return text
 	}
 	return present(p.users.Text(user))
 }
 
-// AnonText is Graph.AnonText at the time of Remember.
-func (p *Past) AnonText(person, ref uint32) []byte {
+// AnonymousID is Graph.AnonymousID at the time of Remember.
+func (p *Past) AnonymousID(person, ref uint32) []byte {
 	was, named := p.person(person)
 	anon, ok := p.Anon(person, ref)
 	if ref&1 == 1 { // one of the person's own
@@ -81,7 +81,7 @@ func (p *Past) AnonText(person, ref uint32) []byte {
 	if !ok || !named {
 		return nil
 	}
-	if text, ok := p.anonTexts[anon]; ok {
+	if text, ok := p.anonStrings[anon]; ok {
 		return text
 	}
 	return present(p.anons.Text(anon))

@@ -61,8 +61,8 @@ func (x *Graph) inChain(head, place uint32) (anon uint32, ok bool) {
 	return x.chain[e-1].anon, true
 }
 
-// UserText returns the userId of a row of person, or nil. The caller holds the lock.
-func (x *Graph) UserText(person, ref uint32) []byte {
+// UserID returns the userId of a row of person, or nil. The caller holds the lock.
+func (x *Graph) UserID(person, ref uint32) []byte {
 	u, ok := x.User(person, ref)
 	if !ok || x.nameless.Contains(person) {
 		return nil
@@ -70,8 +70,8 @@ func (x *Graph) UserText(person, ref uint32) []byte {
 	return present(x.users.Text(u))
 }
 
-// AnonText returns the anonymousId of a row of person, or nil. The caller holds the lock.
-func (x *Graph) AnonText(person, ref uint32) []byte {
+// AnonymousID returns the anonymousId of a row of person, or nil. The caller holds the lock.
+func (x *Graph) AnonymousID(person, ref uint32) []byte {
 	a, ok := x.Anon(person, ref)
 	if !ok || x.nameless.Contains(person) {
 		return nil

@@ -183,7 +183,7 @@ func (r *reader) tables() {
 	r.whole = true
 	for range r.count() {
 		t := r.text()
-		if _, ok := leafOf("", t); !ok || len(t) > index.MaxTextBytes {
+		if _, ok := leafOf("", t); !ok || len(t) > index.MaxStringBytes {
 			r.fail("a value of %d bytes has an unknown kind", len(t))
 		}
 		if r.err != nil {

@@ -318,7 +318,7 @@ func (s *personSweep) page(refs []eventRef) (string, error) {
 			if c.Kind() != batch.KindString {
 				continue
 			}
-			if text, ok, err := c.TextAt(int(ref.row), &s.scratch); ok || err != nil {
+			if text, ok, err := c.StringAt(int(ref.row), &s.scratch); ok || err != nil {
 				return string(text), err
 			}
 		}

@@ -216,8 +216,8 @@ func (r *rowReader) span(p *scan.Part, columns []segment.Column, from, to int, r
 		row.Leaves, leaves = leaves[:0:room], leaves[room:]
 		row.Name = name
 		row.Person = []byte(id.Name(person))
-		row.UserID = id.UserText(person, r.users[at])
-		row.AnonymousID = id.AnonText(person, r.codes[at])
+		row.UserID = id.UserID(person, r.users[at])
+		row.AnonymousID = id.AnonymousID(person, r.codes[at])
 		row.BelongsTo = id.BelongsTo(person, r.users[at], r.codes[at])
 	})
 	r.ints = slices.Grow(r.ints[:0], n)[:n]
@@ -323,12 +323,12 @@ func (r *rowReader) one(s *segment.Section, columns []segment.Column, at int, pe
 	if err != nil {
 		return err
 	}
-	row.UserID = id.UserText(person, user)
+	row.UserID = id.UserID(person, user)
 	anon, err := s.AnonAt(at)
 	if err != nil {
 		return err
 	}
-	row.AnonymousID = id.AnonText(person, anon)
+	row.AnonymousID = id.AnonymousID(person, anon)
 	row.BelongsTo = id.BelongsTo(person, user, anon)
 	if row.ReceivedAt, err = s.ReceivedAt(at); err != nil {
 		return err
@@ -357,7 +357,7 @@ func (r *rowReader) metaAt(column func() (segment.Column, bool, error), at int) 
 	if err != nil || !ok {
 		return nil, err
 	}
-	text, _, err := c.TextAt(at, &r.scratch)
+	text, _, err := c.StringAt(at, &r.scratch)
 	return text, err
 }
 
@@ -378,7 +378,7 @@ func (r *rowReader) leaf(c segment.Column, at int) (l event.Leaf, ok bool, err e
 		l.Bool = code == 2
 		return l, code != 0, err
 	}
-	l.Text, ok, err = c.TextAt(at, &r.scratch)
+	l.Text, ok, err = c.StringAt(at, &r.scratch)
 	l.Text = r.keep(l.Text)
 	return l, ok, err
 }

@@ -88,7 +88,7 @@ func (x *exec) sketch(m measurement) (*scan.Sketch, error) {
 	}
 	for g := range reader.cells.groups() {
 		if text, ok := reader.groups.Values(uint32(g))[0].(string); ok {
-			all.AddText(text, reader.size(g))
+			all.AddString(text, reader.size(g))
 		}
 	}
 	return all, nil

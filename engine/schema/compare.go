@@ -132,7 +132,7 @@ func patternText(f *field) string {
 }
 
 func (c *comparison) enums(a, b *field) {
-	from, to := enumTexts(a), enumTexts(b)
+	from, to := enumStrings(a), enumStrings(b)
 	if slices.Equal(from, to) {
 		return
 	}
@@ -141,7 +141,7 @@ func (c *comparison) enums(a, b *field) {
 	c.note(b.path, "enum", strings.Join(from, ", "), strings.Join(to, ", "), lost, won)
 }
 
-func enumTexts(f *field) []string {
+func enumStrings(f *field) []string {
 	var texts []string
 	for i := range f.enum {
 		x := &f.enum[i]

@@ -32,11 +32,11 @@ type fieldProfile struct {
 }
 
 const (
-	maxProfileFields = 400 // fits in maxFields including nested objects
-	maxProfileTexts  = 12  // maximum number of distinct values for an enum
-	enumEvents       = 20  // minimum number of events per value for an enum
-	rareText         = 10  // a rarer value suggests that others were not seen
-	maxEnumText      = 64  // in bytes
+	maxProfileFields  = 400 // fits in maxFields including nested objects
+	maxProfileStrings = 12  // maximum number of distinct values for an enum
+	enumEvents        = 20  // minimum number of events per value for an enum
+	rareText          = 10  // a rarer value suggests that others were not seen
+	maxEnumText       = 64  // in bytes
 )
 
 // Govern counts an event.
@@ -76,7 +76,7 @@ func (f *fieldProfile) note(d *event.Draft, i int) {
 			return
 		}
 		text := d.Text(i)
-		if f.texts[string(text)]++; len(f.texts) > maxProfileTexts || len(text) > maxEnumText {
+		if f.texts[string(text)]++; len(f.texts) > maxProfileStrings || len(text) > maxEnumText {
 			f.texts = nil
 		}
 	case batch.KindNumber:

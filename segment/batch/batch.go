@@ -44,8 +44,8 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// HasText reports whether values of the kind are byte strings (see Column.Text).
-func (k Kind) HasText() bool { return k == KindString || k == KindNumText || k == KindJSON }
+// HasBytes reports whether values of the kind are byte strings (see Column.Text).
+func (k Kind) HasBytes() bool { return k == KindString || k == KindNumText || k == KindJSON }
 
 // Limits of a batch. The decoder rejects batches beyond them.
 const (
@@ -57,7 +57,7 @@ const (
 
 // ID is an eventId in 16 bytes. The canonical text of a UUID (36 lower-case characters) is stored
 // as the UUID, big endian in Hi and Lo. For any other id, Lo is its xxhash64 and Hi is
-// offset<<16|length into Batch.IDBytes. Batch.IDIsText distinguishes the two.
+// offset<<16|length into Batch.IDBytes. Batch.IDIsString distinguishes the two.
 type ID struct{ Hi, Lo uint64 }
 
 // Batch is the columnar form of events. All slices over rows have N elements. A batch is immutable
@@ -69,9 +69,9 @@ type Batch struct {
 	// multiple of 1000. Events without a timestamp use it as their time.
 	ReceivedAt int64
 
-	IDs      []ID
-	IDIsText []bool // nil if every id is a UUID
-	IDBytes  []byte // texts of the other ids
+	IDs        []ID
+	IDIsString []bool // nil if every id is a UUID
+	IDBytes    []byte // texts of the other ids
 
 	Names Codes // eventName
 	Users Codes // userId; may be absent
@@ -92,7 +92,7 @@ type Batch struct {
 // Codes is an optional text per row, encoded with a dictionary: 0 is absent, and c is Dict.At(c-1).
 type Codes struct {
 	Row  []uint32
-	Dict Texts
+	Dict Strings
 }
 
 // At returns the text of a row. ok is false if it is absent. The bytes must not be modified.
@@ -116,7 +116,7 @@ type Column struct {
 
 	// Exactly one of these holds the values, in the order of Rows.
 	Codes []uint32  // kinds with text: value i is Dict.At(Codes[i]), or Dict.At(i) if Codes is nil
-	Dict  Texts     // kinds with text
+	Dict  Strings   // kinds with text
 	Nums  []float64 // KindNumber
 	Ints  []int64   // KindInt
 	Bools []bool    // KindBool
@@ -146,20 +146,20 @@ func (c *Column) Text(i int) []byte {
 	return c.Dict.At(i)
 }
 
-// Texts is a list of byte strings in one buffer.
-type Texts struct {
+// Strings is a list of byte strings in one buffer.
+type Strings struct {
 	Off   []uint32 // one more than the number of texts, or empty
 	Bytes []byte
 }
 
 // Len returns the number of texts.
-func (t *Texts) Len() int { return max(len(t.Off)-1, 0) }
+func (t *Strings) Len() int { return max(len(t.Off)-1, 0) }
 
 // At returns text i. The bytes must not be modified.
-func (t *Texts) At(i int) []byte { return t.Bytes[t.Off[i]:t.Off[i+1]:t.Off[i+1]] }
+func (t *Strings) At(i int) []byte { return t.Bytes[t.Off[i]:t.Off[i+1]:t.Off[i+1]] }
 
 // Append adds a text and returns its index.
-func (t *Texts) Append(text []byte) int {
+func (t *Strings) Append(text []byte) int {
 	if len(t.Off) == 0 {
 		t.Off = append(t.Off, 0)
 	}
@@ -169,12 +169,12 @@ func (t *Texts) Append(text []byte) int {
 }
 
 // Reset removes all texts and keeps the memory.
-func (t *Texts) Reset() { t.Off, t.Bytes = t.Off[:0], t.Bytes[:0] }
+func (t *Strings) Reset() { t.Off, t.Bytes = t.Off[:0], t.Bytes[:0] }
 
-// IDText appends the eventId of a row, as it was sent, to dst.
-func (b *Batch) IDText(dst []byte, row int) []byte {
+// IDString appends the eventId of a row, as it was sent, to dst.
+func (b *Batch) IDString(dst []byte, row int) []byte {
 	id := b.IDs[row]
-	if b.IDIsText != nil && b.IDIsText[row] {
+	if b.IDIsString != nil && b.IDIsString[row] {
 		off := id.Hi >> 16
 		return append(dst, b.IDBytes[off:off+id.Hi&0xffff]...)
 	}
@@ -229,9 +229,9 @@ func hexWord(x uint64) (v, bad uint64) {
 }
 
 // Hash returns a uniformly distributed hash for filters and tables.
-func (id ID) Hash(isText bool) uint64 {
+func (id ID) Hash(isString bool) uint64 {
 	h := id.Lo
-	if !isText {
+	if !isString {
 		h ^= id.Hi * 0x9e3779b97f4a7c15
 	}
 	h ^= h >> 32

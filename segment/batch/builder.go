@@ -14,21 +14,21 @@ type Builder struct {
 	n     int
 	bytes int // see Size
 
-	ids      []ID
-	idIsText []bool // as long as ids if there is a text id, otherwise empty
-	idBytes  []byte
-	names    codesBuilder
-	users    codesBuilder
-	anons    codesBuilder
-	shapes   codesBuilder
-	sources  codesBuilder
-	times    []int64
-	columns  map[columnKey]*ColumnBuilder
-	order    []*ColumnBuilder // all columns, sorted by (path, kind) if sorted is set
-	sorted   bool
-	epoch    int
-	seed     [2]uint64
-	out      Batch // returned by Batch
+	ids        []ID
+	idIsString []bool // as long as ids if there is a text id, otherwise empty
+	idBytes    []byte
+	names      codesBuilder
+	users      codesBuilder
+	anons      codesBuilder
+	shapes     codesBuilder
+	sources    codesBuilder
+	times      []int64
+	columns    map[columnKey]*ColumnBuilder
+	order      []*ColumnBuilder // all columns, sorted by (path, kind) if sorted is set
+	sorted     bool
+	epoch      int
+	seed       [2]uint64
+	out        Batch // returned by Batch
 }
 
 type columnKey struct {
@@ -56,15 +56,15 @@ func NewBuilder() *Builder {
 
 // Head holds the fixed fields of a row. AddRow copies the bytes.
 type Head struct {
-	ID     ID     // eventId if it is a UUID
-	IDText []byte // any other eventId, see ID; otherwise nil
-	Name   []byte // not empty
-	User   []byte // optional; empty means absent, here and below
-	Anon   []byte
-	Shape  []byte
-	Source []byte
-	Time   int64 // between MinTime and MaxTime
-	Values int   // number of column values to follow, for Size
+	ID       ID     // eventId if it is a UUID
+	IDString []byte // any other eventId, see ID; otherwise nil
+	Name     []byte // not empty
+	User     []byte // optional; empty means absent, here and below
+	Anon     []byte
+	Shape    []byte
+	Source   []byte
+	Time     int64 // between MinTime and MaxTime
+	Values   int   // number of column values to follow, for Size
 }
 
 // AddRow starts the next row and returns its number. It panics beyond MaxRows; callers seal the
@@ -77,16 +77,16 @@ func (b *Builder) AddRow(h *Head) int {
 	r := uint32(row)
 	id := h.ID
 	size := rowBytes + valueBytes*h.Values
-	if h.IDText != nil {
-		for len(b.idIsText) < row {
-			b.idIsText = append(b.idIsText, false)
+	if h.IDString != nil {
+		for len(b.idIsString) < row {
+			b.idIsString = append(b.idIsString, false)
 		}
-		b.idIsText = append(b.idIsText, true)
-		id = textID(h.IDText, len(b.idBytes))
-		b.idBytes = append(b.idBytes, h.IDText...)
-		size += len(h.IDText)
-	} else if len(b.idIsText) > 0 {
-		b.idIsText = append(b.idIsText, false)
+		b.idIsString = append(b.idIsString, true)
+		id = stringID(h.IDString, len(b.idBytes))
+		b.idBytes = append(b.idBytes, h.IDString...)
+		size += len(h.IDString)
+	} else if len(b.idIsString) > 0 {
+		b.idIsString = append(b.idIsString, false)
 	}
 	b.ids = append(b.ids, id)
 	b.times = append(b.times, h.Time)
@@ -100,7 +100,7 @@ func (b *Builder) AddRow(h *Head) int {
 	return row
 }
 
-func textID(text []byte, off int) ID {
+func stringID(text []byte, off int) ID {
 	return ID{Hi: uint64(off)<<16 | uint64(len(text)), Lo: xxhash.Sum64(text)}
 }
 
@@ -137,13 +137,13 @@ func (b *Builder) Columns() int { return len(b.order) }
 // to three times larger for unusual values.
 func (b *Builder) Size() int { return b.bytes }
 
-// IDText appends the eventId of a row to dst.
-func (b *Builder) IDText(dst []byte, row int) []byte {
+// IDString appends the eventId of a row to dst.
+func (b *Builder) IDString(dst []byte, row int) []byte {
 	view := Batch{IDs: b.ids, IDBytes: b.idBytes}
-	if len(b.idIsText) > 0 {
-		view.IDIsText = b.idIsText
+	if len(b.idIsString) > 0 {
+		view.IDIsString = b.idIsString
 	}
-	return view.IDText(dst, row)
+	return view.IDString(dst, row)
 }
 
 // Rollback removes all rows from rows on.
@@ -154,13 +154,13 @@ func (b *Builder) Rollback(rows int) {
 	if rows == b.n {
 		return
 	}
-	if len(b.idIsText) > 0 {
-		if i := slices.Index(b.idIsText[rows:], true); i >= 0 {
+	if len(b.idIsString) > 0 {
+		if i := slices.Index(b.idIsString[rows:], true); i >= 0 {
 			b.idBytes = b.idBytes[:b.ids[rows+i].Hi>>16]
 		}
-		b.idIsText = b.idIsText[:rows]
-		if !slices.Contains(b.idIsText, true) {
-			b.idIsText = b.idIsText[:0]
+		b.idIsString = b.idIsString[:rows]
+		if !slices.Contains(b.idIsString, true) {
+			b.idIsString = b.idIsString[:0]
 		}
 	}
 	b.n = rows
@@ -218,8 +218,8 @@ func (b *Builder) Batch(receivedAt int64) *Batch {
 		Shapes: b.shapes.codes(), Sources: b.sources.codes(),
 		Columns: columns,
 	}
-	if len(b.idIsText) > 0 {
-		b.out.IDIsText = b.idIsText
+	if len(b.idIsString) > 0 {
+		b.out.IDIsString = b.idIsString
 	}
 	return &b.out
 }
@@ -228,7 +228,7 @@ func (b *Builder) Batch(receivedAt int64) *Batch {
 func (b *Builder) Reset() {
 	b.n, b.bytes = 0, 0
 	b.ids = b.ids[:0]
-	b.idIsText = b.idIsText[:0]
+	b.idIsString = b.idIsString[:0]
 	b.idBytes = b.idBytes[:0]
 	b.times = b.times[:0]
 	for _, c := range b.codes() {

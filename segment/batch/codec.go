@@ -22,8 +22,8 @@ const (
 	rowsDeltas = 2
 	rowsShared = 3 // same rows as an earlier column
 
-	textsPlain = 0 // one text per value
-	textsDict  = 1 // distinct texts, and a code per value
+	stringsPlain = 0 // one text per value
+	stringsDict  = 1 // distinct texts, and a code per value
 
 	numsRaw    = 0 // 8 bytes each
 	numsScaled = 1 // integers to be divided by a power of ten
@@ -70,7 +70,7 @@ func (b *Batch) AppendEncoded(dst []byte) []byte {
 		dst = append(dst, c.Dict.Bytes...)
 	}
 	for i := range b.Columns {
-		if c := &b.Columns[i]; c.Kind.HasText() {
+		if c := &b.Columns[i]; c.Kind.HasBytes() {
 			dst = append(dst, c.Dict.Bytes...)
 		}
 	}
@@ -114,17 +114,17 @@ func (e *encoder) uvarint(v int) { e.dst = binary.AppendUvarint(e.dst, uint64(v)
 
 func (e *encoder) ids() {
 	b := e.b
-	if b.IDIsText == nil {
+	if b.IDIsString == nil {
 		e.dst = append(e.dst, idsAllUUID)
 		e.uuids()
 		return
 	}
 	e.dst = append(e.dst, idsMixed)
-	e.appendBools(b.IDIsText)
+	e.appendBools(b.IDIsString)
 	e.uuids()
 	lens := make([]uint32, 0, b.N)
-	for i, isText := range b.IDIsText {
-		if isText {
+	for i, isString := range b.IDIsString {
+		if isString {
 			lens = append(lens, uint32(b.IDs[i].Hi&0xffff))
 		}
 	}
@@ -138,7 +138,7 @@ func (e *encoder) uuids() {
 	out := e.dst[len(e.dst) : len(e.dst)+16*e.b.N]
 	pos := 0
 	for i := range e.b.IDs {
-		if e.b.IDIsText != nil && e.b.IDIsText[i] {
+		if e.b.IDIsString != nil && e.b.IDIsString[i] {
 			continue
 		}
 		binary.BigEndian.PutUint64(out[pos:], e.b.IDs[i].Hi)
@@ -167,7 +167,7 @@ func (e *encoder) lengths(lens []uint32) {
 }
 
 // texts encodes the number and lengths of texts. Their bytes go to the text area.
-func (e *encoder) texts(t *Texts) {
+func (e *encoder) texts(t *Strings) {
 	n := t.Len()
 	e.uvarint(n)
 	if n == 0 {
@@ -255,13 +255,13 @@ func (e *encoder) column(c *Column) {
 	e.rows(c.Rows)
 	n := c.Len(e.b.N)
 	switch {
-	case c.Kind.HasText():
+	case c.Kind.HasBytes():
 		if c.Codes == nil {
-			e.dst = append(e.dst, textsPlain)
+			e.dst = append(e.dst, stringsPlain)
 			e.texts(&c.Dict)
 			return
 		}
-		e.dst = append(e.dst, textsDict)
+		e.dst = append(e.dst, stringsDict)
 		e.texts(&c.Dict)
 		width := uint(bits.Len32(uint32(c.Dict.Len() - 1)))
 		e.dst = appendPacked32(e.dst, c.Codes, 0, width)

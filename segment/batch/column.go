@@ -23,7 +23,7 @@ type ColumnBuilder struct {
 	plainLeft int
 	dict      dictionary
 	codes     []uint32
-	texts     Texts // when plain: value i
+	texts     Strings // when plain: value i
 
 	nums  []float64
 	ints  []int64
@@ -32,8 +32,8 @@ type ColumnBuilder struct {
 
 const (
 	// The dictionary is judged after this many texts: it is dropped if three in four were new.
-	judgeDictTexts = 192
-	plainBatches   = 64
+	judgeDictStrings = 192
+	plainBatches     = 64
 	// Estimated encoded bytes of a column without its path and values.
 	columnBytes = 12
 	// Additional bytes beyond valueBytes of a number that cannot be packed.
@@ -85,7 +85,7 @@ func (c *ColumnBuilder) Text(row int, text []byte) {
 	c.codes = append(c.codes, code)
 	if isNew {
 		c.owner.bytes += len(text)
-		if n := len(c.dict.hashes); n >= judgeDictTexts && n*4 > c.n*3 {
+		if n := len(c.dict.hashes); n >= judgeDictStrings && n*4 > c.n*3 {
 			c.writeOut()
 		}
 	}
@@ -136,9 +136,9 @@ func (c *ColumnBuilder) truncate(rows int) {
 	}
 	c.n = n
 	switch {
-	case c.kind.HasText() && c.plain:
+	case c.kind.HasBytes() && c.plain:
 		c.texts.truncate(n)
-	case c.kind.HasText():
+	case c.kind.HasBytes():
 		c.codes = c.codes[:n]
 		c.dict.truncate(uint32(rows))
 	case c.kind == KindNumber:
@@ -180,9 +180,9 @@ func (c *ColumnBuilder) column(n int) Column {
 		col.Rows = c.rows
 	}
 	switch {
-	case c.kind.HasText() && c.plain:
+	case c.kind.HasBytes() && c.plain:
 		col.Dict = c.texts
-	case c.kind.HasText():
+	case c.kind.HasBytes():
 		col.Codes, col.Dict = c.codes, c.dict.texts
 	case c.kind == KindNumber:
 		col.Nums = c.nums

@@ -205,7 +205,7 @@ func (d *decoder) takeBools(n int) []bool {
 	return out
 }
 
-func (d *decoder) takeText(n int) []byte {
+func (d *decoder) takeString(n int) []byte {
 	if d.bad != "" || n > len(d.texts) {
 		d.fail("the text area is truncated")
 		return nil
@@ -234,10 +234,10 @@ func (d *decoder) ids() {
 	switch d.byte() {
 	case idsAllUUID:
 	case idsMixed:
-		b.IDIsText = d.takeBools(b.N)
-		d.unpackBools(b.IDIsText)
-		for _, isText := range b.IDIsText {
-			if isText {
+		b.IDIsString = d.takeBools(b.N)
+		d.unpackBools(b.IDIsString)
+		for _, isString := range b.IDIsString {
+			if isString {
 				uuids--
 			}
 		}
@@ -248,17 +248,17 @@ func (d *decoder) ids() {
 	if src == nil {
 		return
 	}
-	if b.IDIsText == nil {
+	if b.IDIsString == nil {
 		for i := range b.IDs {
 			b.IDs[i] = ID{binary.BigEndian.Uint64(src[16*i:]), binary.BigEndian.Uint64(src[16*i+8:])}
 		}
 		return
 	}
-	d.textIDs(src, b.N-uuids)
+	d.stringIDs(src, b.N-uuids)
 }
 
-// textIDs reads the ids of a batch that has n text ids. src holds the others.
-func (d *decoder) textIDs(src []byte, n int) {
+// stringIDs reads the ids of a batch that has n text ids. src holds the others.
+func (d *decoder) stringIDs(src []byte, n int) {
 	b := d.b
 	if d.uvarint(b.N) != n || n == 0 {
 		d.fail("the number of text ids is wrong")
@@ -281,13 +281,13 @@ func (d *decoder) textIDs(src []byte, n int) {
 		}
 		total += int(l)
 	}
-	b.IDBytes = d.takeText(total)
+	b.IDBytes = d.takeString(total)
 	if d.bad != "" {
 		return
 	}
 	off, next := 0, 0
-	for i, isText := range b.IDIsText {
-		if !isText {
+	for i, isString := range b.IDIsString {
+		if !isString {
 			b.IDs[i] = ID{binary.BigEndian.Uint64(src), binary.BigEndian.Uint64(src[8:])}
 			src = src[16:]
 			continue
@@ -297,26 +297,26 @@ func (d *decoder) textIDs(src []byte, n int) {
 			d.fail("a UUID is stored as text") // it would not equal the same id elsewhere
 			return
 		}
-		b.IDs[i] = textID(text, off)
+		b.IDs[i] = stringID(text, off)
 		off += len(text)
 		next++
 	}
 }
 
-// readTexts reads a list of up to limit texts.
-func (d *decoder) readTexts(limit int) Texts {
+// readStrings reads a list of up to limit texts.
+func (d *decoder) readStrings(limit int) Strings {
 	n := d.uvarint(limit)
 	if n == 0 {
-		return Texts{}
+		return Strings{}
 	}
 	lo, width := d.uvarint(MaxBytes), uint(d.byte())
 	if lo == 0 && width == 0 {
 		d.fail("an empty text in a packed list")
-		return Texts{}
+		return Strings{}
 	}
 	off := d.takeWords(n + 1)
 	if d.bad != "" {
-		return Texts{}
+		return Strings{}
 	}
 	d.packed(off[1:], uint32(lo), width)
 	sum := uint64(0)
@@ -324,15 +324,15 @@ func (d *decoder) readTexts(limit int) Texts {
 		sum += uint64(off[i])
 		if sum > MaxBytes {
 			d.fail("the texts are longer than a batch can be")
-			return Texts{}
+			return Strings{}
 		}
 		off[i] = uint32(sum)
 	}
-	return Texts{Off: off, Bytes: d.takeText(int(sum))}
+	return Strings{Off: off, Bytes: d.takeString(int(sum))}
 }
 
 func (d *decoder) codes(c *Codes) {
-	c.Dict = d.readTexts(d.b.N)
+	c.Dict = d.readStrings(d.b.N)
 	lo, width := d.uvarint(d.b.N), uint(d.byte())
 	c.Row = d.takeWords(d.b.N)
 	largest := d.packed(c.Row, uint32(lo), width)

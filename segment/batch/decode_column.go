@@ -23,7 +23,7 @@ func (d *decoder) column(c *Column) {
 	}
 	switch c.Kind {
 	case KindString, KindNumText, KindJSON:
-		d.textColumn(c, values)
+		d.stringColumn(c, values)
 	case KindNumber:
 		d.numbers(c, values)
 	case KindInt:
@@ -38,15 +38,15 @@ func (d *decoder) column(c *Column) {
 	}
 }
 
-func (d *decoder) textColumn(c *Column, values int) {
+func (d *decoder) stringColumn(c *Column, values int) {
 	switch d.byte() {
-	case textsPlain:
-		c.Dict = d.readTexts(values)
+	case stringsPlain:
+		c.Dict = d.readStrings(values)
 		if c.Dict.Len() != values {
 			d.fail("a text is missing")
 		}
-	case textsDict:
-		c.Dict = d.readTexts(values)
+	case stringsDict:
+		c.Dict = d.readStrings(values)
 		n := c.Dict.Len()
 		switch n {
 		case 0:

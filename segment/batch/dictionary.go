@@ -12,7 +12,7 @@ import (
 // The table uses open addressing with linear probing. Entries are removed only in reverse order of
 // insertion, so clearing the slot is enough.
 type dictionary struct {
-	texts  Texts
+	texts  Strings
 	first  []uint32 // by code: the row of the first appearance
 	hashes []uint32 // by code
 	slots  []uint64 // hash<<32 | code+1; 0 is free; the length is a power of two
@@ -29,9 +29,9 @@ const (
 // newSeed returns a random seed, so that clients cannot choose colliding texts.
 func newSeed() [2]uint64 { return [2]uint64{rand.Uint64() | 1, rand.Uint64() | 1} }
 
-// hashText mixes 16 bytes at a time with a 128-bit product and a secret seed. Most texts have at
+// hashString mixes 16 bytes at a time with a 128-bit product and a secret seed. Most texts have at
 // most 16 bytes; that case is small enough to be inlined.
-func hashText(text []byte, seed *[2]uint64) uint32 {
+func hashString(text []byte, seed *[2]uint64) uint32 {
 	n := len(text)
 	if n < 8 || n > 16 {
 		return hashOther(text, seed)
@@ -69,7 +69,7 @@ func (d *dictionary) code(text []byte, row uint32) (code uint32, isNew bool) {
 	if len(d.slots) == 0 {
 		d.slots = make([]uint64, minSlots)
 	}
-	h := hashText(text, &d.seed)
+	h := hashString(text, &d.seed)
 	mask := uint32(len(d.slots) - 1)
 	i := h & mask
 	for {
@@ -141,7 +141,7 @@ func (d *dictionary) reset() {
 }
 
 // truncate keeps the first n texts.
-func (t *Texts) truncate(n int) {
+func (t *Strings) truncate(n int) {
 	if n >= t.Len() {
 		return
 	}

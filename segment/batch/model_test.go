@@ -56,7 +56,7 @@ func (m *modelRow) addTo(b *Builder) {
 	}
 	var ok bool
 	if h.ID, ok = ParseUUID([]byte(m.id)); !ok {
-		h.IDText = []byte(m.id)
+		h.IDString = []byte(m.id)
 	}
 	row := b.AddRow(&h)
 	for path, v := range m.values {
@@ -82,7 +82,7 @@ func rowsOf(b *Batch) []string {
 	for i := range rows {
 		text := func(c *Codes) string { t, _ := c.At(i); return string(t) }
 		rows[i] = modelRow{
-			id: string(b.IDText(nil, i)), time: b.Times[i], values: map[string]modelValue{},
+			id: string(b.IDString(nil, i)), time: b.Times[i], values: map[string]modelValue{},
 			name: text(&b.Names), user: text(&b.Users), anon: text(&b.Anons), shape: text(&b.Shapes), source: text(&b.Sources),
 		}
 	}
@@ -137,12 +137,12 @@ func broken(b *Batch) string {
 			}
 		}
 	}
-	if len(b.IDs) != b.N || len(b.Times) != b.N || b.IDIsText != nil && len(b.IDIsText) != b.N {
+	if len(b.IDs) != b.N || len(b.Times) != b.N || b.IDIsString != nil && len(b.IDIsString) != b.N {
 		return "ids or times"
 	}
 	for i := range b.IDs {
-		text := b.IDText(nil, i)
-		if _, isUUID := ParseUUID(text); isUUID != (b.IDIsText == nil || !b.IDIsText[i]) {
+		text := b.IDString(nil, i)
+		if _, isUUID := ParseUUID(text); isUUID != (b.IDIsString == nil || !b.IDIsString[i]) {
 			return "id form"
 		} else if !isUUID && (b.IDs[i].Lo != xxhash.Sum64(text) || len(text) == 0) {
 			return "id text"
@@ -196,7 +196,7 @@ func brokenColumn(b *Batch, c *Column, taken map[string]bool) string {
 			return "number"
 		}
 	}
-	if c.Kind.HasText() {
+	if c.Kind.HasBytes() {
 		if c.Codes == nil && c.Dict.Len() != n || c.Codes != nil && len(c.Codes) != n {
 			return "texts"
 		}
@@ -211,14 +211,14 @@ func brokenColumn(b *Batch, c *Column, taken map[string]bool) string {
 // two kinds, few and many distinct texts, all ways to store numbers.
 func randomRows(r *rand.Rand, n int) []modelRow {
 	rows := make([]modelRow, n)
-	textIDs := r.Intn(3) // none, some, all
+	stringIDs := r.Intn(3) // none, some, all
 	base := int64(1.7e15)
 	unit := []int64{1, 1000, 1e6}[r.Intn(3)]
 	spread := int64(1) << r.Intn(40)
 	for i := range rows {
 		m := &rows[i]
 		m.id = string(AppendUUID(nil, ID{r.Uint64(), r.Uint64()}))
-		if textIDs == 2 || textIDs == 1 && r.Intn(4) == 0 {
+		if stringIDs == 2 || stringIDs == 1 && r.Intn(4) == 0 {
 			m.id = strings.Repeat("x", r.Intn(3)) + fmt.Sprint("id-", r.Intn(1000))
 		}
 		m.name = fmt.Sprint("event", r.Intn(5))

@@ -10,8 +10,8 @@ func (b *Batch) Pick(rows []uint32) *Batch {
 		Names: b.Names.pick(rows), Users: b.Users.pick(rows), Anons: b.Anons.pick(rows),
 		Shapes: b.Shapes.pick(rows), Sources: b.Sources.pick(rows),
 	}
-	if b.IDIsText != nil {
-		out.IDIsText = pick(b.IDIsText, rows)
+	if b.IDIsString != nil {
+		out.IDIsString = pick(b.IDIsString, rows)
 	}
 	for i := range b.Columns {
 		if c, some := b.Columns[i].pick(rows); some {
@@ -44,7 +44,7 @@ func (c *Column) pick(rows []uint32) (out Column, some bool) {
 		}
 		out.Rows = append(out.Rows, uint32(i))
 		switch {
-		case c.Kind.HasText():
+		case c.Kind.HasBytes():
 			out.Dict.Append(c.Text(at))
 		case c.Kind == KindNumber:
 			out.Nums = append(out.Nums, c.Nums[at])

@@ -132,7 +132,7 @@ func TestTextsComeBackCompressedOrNot(t *testing.T) {
 			lengths = append(lengths, uint32(len(s)))
 			bytes = append(bytes, s...)
 		}
-		off, got, err := c.ReadTexts(NewLane(c.AppendTexts(nil, lengths, bytes)), len(texts))
+		off, got, err := c.ReadStrings(NewLane(c.AppendStrings(nil, lengths, bytes)), len(texts))
 		require.NoError(t, err)
 		for i, s := range texts {
 			require.Equal(t, s, string(got[off[i]:off[i+1]]))
@@ -151,7 +151,7 @@ func FuzzLanesNeverPanic(f *testing.F) {
 	c := NewCompressor()
 	f.Add(AppendLane(nil, []int64{1, 2, 3, 1 << 40}, true), uint16(4))
 	f.Add(AppendLane(nil, []int64{5, 5, 5, 5, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9}, false), uint16(18))
-	f.Add(c.AppendTexts(nil, []uint32{1, 2}, []byte("abc")), uint16(2))
+	f.Add(c.AppendStrings(nil, []uint32{1, 2}, []byte("abc")), uint16(2))
 	f.Fuzz(func(t *testing.T, data []byte, n uint16) {
 		_ = ReadInts(NewLane(data), make([]int64, n))
 		_ = ReadInts(NewLane(data), make([]uint32, n))
@@ -162,7 +162,7 @@ func FuzzLanesNeverPanic(f *testing.F) {
 		var scratch []int64
 		_ = Pick(NewLane(data), int(n), []uint32{0, uint32(n / 2), uint32(n)}, make([]int64, 3), &scratch)
 		_ = ReadFloats(NewLane(data), make([]float64, n), &scratch)
-		_, _, _ = c.ReadTexts(NewLane(data), int(n))
+		_, _, _ = c.ReadStrings(NewLane(data), int(n))
 	})
 }
 

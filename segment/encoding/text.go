@@ -9,17 +9,17 @@ import (
 
 // Encoding of a text lane of n byte strings:
 //
-//	| integer lane of n lengths | kind u8 | uvarint stored bytes | bytes, zstd when kind is textZstd |
+//	| integer lane of n lengths | kind u8 | uvarint stored bytes | bytes, zstd when kind is stringZstd |
 const (
-	textRaw  = 0
-	textZstd = 1
+	stringRaw  = 0
+	stringZstd = 1
 )
 
 // minCompress is the minimum size for compression. Smaller texts do not save the frame header.
 const minCompress = 128
 
-// maxTexts is the maximum size of a text lane in bytes, before and after decompression.
-const maxTexts = 1 << 30
+// maxStrings is the maximum size of a text lane in bytes, before and after decompression.
+const maxStrings = 1 << 30
 
 // windowBytes is how far back the compressor looks. It holds twice as much, and the texts of a block are seldom longer.
 const windowBytes = 1 << 20
@@ -32,22 +32,22 @@ type Compressor struct {
 	packed []byte
 }
 
-// NewCompressor returns a Compressor that refuses to decompress more than maxTexts bytes.
+// NewCompressor returns a Compressor that refuses to decompress more than maxStrings bytes.
 func NewCompressor() *Compressor {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedDefault),
 		zstd.WithEncoderCRC(false), zstd.WithWindowSize(windowBytes))
 	if err != nil {
 		panic(err) // the options are constant
 	}
-	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(maxTexts))
+	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(maxStrings))
 	if err != nil {
 		panic(err)
 	}
 	return &Compressor{enc: enc, dec: dec}
 }
 
-// AppendTexts appends texts given by their lengths and concatenated bytes.
-func (c *Compressor) AppendTexts(dst []byte, lengths []uint32, bytes []byte) []byte {
+// AppendStrings appends texts given by their lengths and concatenated bytes.
+func (c *Compressor) AppendStrings(dst []byte, lengths []uint32, bytes []byte) []byte {
 	dst = AppendLane(dst, lengths, true)
 	return c.AppendBlob(dst, bytes)
 }
@@ -58,18 +58,18 @@ func (c *Compressor) AppendBlob(dst, bytes []byte) []byte {
 		worthwhile := len(bytes) - len(bytes)/8
 		c.packed = c.enc.EncodeAll(bytes, slices.Grow(c.packed[:0], worthwhile))
 		if len(c.packed) < worthwhile {
-			dst = append(dst, textZstd)
+			dst = append(dst, stringZstd)
 			dst = binary.AppendUvarint(dst, uint64(len(c.packed)))
 			return append(dst, c.packed...)
 		}
 	}
-	dst = append(dst, textRaw)
+	dst = append(dst, stringRaw)
 	dst = binary.AppendUvarint(dst, uint64(len(bytes)))
 	return append(dst, bytes...)
 }
 
-// ReadTexts reads n texts. offsets has n+1 elements. The bytes may share memory with the input.
-func (c *Compressor) ReadTexts(l *Lane, n int) (offsets []uint32, bytes []byte, err error) {
+// ReadStrings reads n texts. offsets has n+1 elements. The bytes may share memory with the input.
+func (c *Compressor) ReadStrings(l *Lane, n int) (offsets []uint32, bytes []byte, err error) {
 	offsets = make([]uint32, n+1)
 	if err := ReadInts(l, offsets[1:]); err != nil {
 		return nil, nil, err
@@ -97,15 +97,15 @@ func (c *Compressor) ReadTexts(l *Lane, n int) (offsets []uint32, bytes []byte, 
 // ReadBlob reads what AppendBlob appended.
 func (c *Compressor) ReadBlob(l *Lane) ([]byte, error) {
 	kind := l.Byte()
-	n := l.Count(maxTexts)
+	n := l.Count(maxStrings)
 	stored := l.Bytes(n)
 	if l.err != nil {
 		return nil, l.err
 	}
 	switch kind {
-	case textRaw:
+	case stringRaw:
 		return stored, nil
-	case textZstd:
+	case stringZstd:
 		bytes, err := c.dec.DecodeAll(stored, nil)
 		if err != nil {
 			l.fail()

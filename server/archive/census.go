@@ -89,7 +89,7 @@ func whoIn(view *engine.View, day int32) (rows int64, sum uint64, err error) {
 				person := segment.KeyPerson(k[i])
 				var h uint64
 				id = ids.AppendText(id[:0], i)
-				h, buf = whoOf(id, view.Identity.UserText(person, u[i]), view.Identity.AnonText(person, a[i]),
+				h, buf = whoOf(id, view.Identity.UserID(person, u[i]), view.Identity.AnonymousID(person, a[i]),
 					view.Identity.BelongsTo(person, u[i], a[i]), buf)
 				sum += h
 			}

@@ -36,7 +36,7 @@ func (a *account) entropy(r *segment.Reader) error {
 		}
 		for _, c := range columns {
 			name := c.Path() + " (" + c.Kind().String() + ")"
-			if c.Kind().HasText() {
+			if c.Kind().HasBytes() {
 				codes := make([]uint32, s.Rows())
 				if d, err := c.Dict(); err != nil || d == nil {
 					continue // inline texts rarely repeat

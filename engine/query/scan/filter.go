@@ -69,9 +69,9 @@ const (
 
 // Names resolves the ids that segments store as references.
 type Names interface {
-	// UserText and AnonText return the id of a reference in a row of a person; nil for none.
-	UserText(person, ref uint32) []byte
-	AnonText(person, ref uint32) []byte
+	// UserID and AnonymousID return the id of a reference in a row of a person; nil for none.
+	UserID(person, ref uint32) []byte
+	AnonymousID(person, ref uint32) []byte
 	// Name returns the userId of a person, or the first anonymousId.
 	Name(person uint32) string
 }
@@ -84,7 +84,7 @@ type Filter struct {
 	field Field
 	test  Test
 	// tables caches which texts of a dictionary pass.
-	tables sync.Map // *batch.Texts -> *passTable
+	tables sync.Map // *batch.Strings -> *passTable
 	known  knownTexts
 	names  verdicts // of people's ids
 	rows   RowSet
@@ -215,7 +215,7 @@ type evaluator struct {
 	people  int // number of all persons
 	persons []uint32
 	written struct { // numbers in the texts that were read last
-		texts   *batch.Texts
+		texts   *batch.Strings
 		numbers []float64
 	}
 	codes []uint32
@@ -452,9 +452,9 @@ func (e *evaluator) idPasses(f *Filter, person, ref uint32) bool {
 	var text []byte
 	switch f.field.Kind {
 	case FieldUser:
-		text = e.names.UserText(person, ref)
+		text = e.names.UserID(person, ref)
 	case FieldAnonymous:
-		text = e.names.AnonText(person, ref)
+		text = e.names.AnonymousID(person, ref)
 	default:
 		text = []byte(e.names.Name(person))
 	}
@@ -546,7 +546,7 @@ type passTable struct {
 }
 
 // table returns which codes of the dictionary of a column pass.
-func (f *Filter) table(c segment.Column, dict *batch.Texts, pass func([]byte) bool) []bool {
+func (f *Filter) table(c segment.Column, dict *batch.Strings, pass func([]byte) bool) []bool {
 	known, ok := f.tables.Load(dict)
 	if !ok {
 		known, _ = f.tables.LoadOrStore(dict, &passTable{})
@@ -572,7 +572,7 @@ type knownTexts struct {
 const maxKnownTexts = 1 << 18
 
 // passing is the function passing with fewer calls of pass.
-func (k *knownTexts) passing(dict *batch.Texts, pass func([]byte) bool) []bool {
+func (k *knownTexts) passing(dict *batch.Strings, pass func([]byte) bool) []bool {
 	table := make([]bool, dict.Len()+1)
 	var missing []int
 	k.Lock()
@@ -600,7 +600,7 @@ func (k *knownTexts) passing(dict *batch.Texts, pass func([]byte) bool) []bool {
 }
 
 // passing returns which codes pass. Code 0 is a missing value.
-func passing(dict *batch.Texts, pass func([]byte) bool) []bool {
+func passing(dict *batch.Strings, pass func([]byte) bool) []bool {
 	table := make([]bool, dict.Len()+1)
 	for i := range dict.Len() {
 		table[i+1] = pass(dict.At(i))

@@ -586,7 +586,7 @@ func (w *Worker) columnNumbers(c segment.Column, only bool, out []float64, from,
 }
 
 // numbersOf returns the numbers that texts are written like; NaN for others. Those of the last texts are kept.
-func (e *evaluator) numbersOf(texts *batch.Texts) []float64 {
+func (e *evaluator) numbersOf(texts *batch.Strings) []float64 {
 	if e.written.texts == texts {
 		return e.written.numbers
 	}

@@ -39,7 +39,7 @@ const (
 )
 
 type textsOf struct {
-	texts *batch.Texts
+	texts *batch.Strings
 	kind  batch.Kind
 }
 
@@ -206,7 +206,7 @@ func (g *Groups) Read(w *Worker, s *segment.Section, field Field, dst []uint32, 
 			return err
 		}
 		for r, k := range e.keys {
-			if t := e.names.UserText(segment.KeyPerson(k), e.codes[r]); t != nil {
+			if t := e.names.UserID(segment.KeyPerson(k), e.codes[r]); t != nil {
 				dst[r] = g.text(batch.KindString, t)
 			}
 		}
@@ -215,7 +215,7 @@ func (g *Groups) Read(w *Worker, s *segment.Section, field Field, dst []uint32, 
 			return err
 		}
 		for r, k := range e.keys {
-			if t := e.names.AnonText(segment.KeyPerson(k), e.codes[r]); t != nil {
+			if t := e.names.AnonymousID(segment.KeyPerson(k), e.codes[r]); t != nil {
 				dst[r] = g.text(batch.KindString, t)
 			}
 		}
@@ -310,7 +310,7 @@ func (g *Groups) texts(w *Worker, c segment.Column, kind batch.Kind, dst []uint3
 }
 
 // tableOf returns the groups by code. Those of a dictionary are kept.
-func (g *Groups) tableOf(c segment.Column, texts *batch.Texts, kind batch.Kind) ([]uint32, error) {
+func (g *Groups) tableOf(c segment.Column, texts *batch.Strings, kind batch.Kind) ([]uint32, error) {
 	dict, err := c.Dict()
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 // Values of other rows do not become groups, so a filter makes a breakdown by a field with many values cheap.
 
 // readCodes returns the codes of the selected rows and their texts. The codes are valid until the worker reads again.
-func (w *Worker) readCodes(c segment.Column, rows []uint32, from, to int) ([]uint32, *batch.Texts, error) {
+func (w *Worker) readCodes(c segment.Column, rows []uint32, from, to int) ([]uint32, *batch.Strings, error) {
 	e := &w.eval
 	e.codes = grow(e.codes, to-from)
 	texts, err := c.Codes(e.codes, from, to, &w.x)
@@ -65,7 +65,7 @@ func (g *Groups) Selected(w *Worker, s *segment.Section, field Field, buffer, ro
 }
 
 // ofCode returns the group of a text by its code.
-func (g *Groups) ofCode(texts *batch.Texts, code uint32) uint32 {
+func (g *Groups) ofCode(texts *batch.Strings, code uint32) uint32 {
 	if code == 0 {
 		return 0
 	}
@@ -81,7 +81,7 @@ func (t *Tuples) Selected(w *Worker, s *segment.Section, fields []Field, buffer,
 			return nil, err
 		}
 		if ok {
-			return t.byCode.read(w, c, buffer, rows, from, to, func(texts *batch.Texts, code uint32) uint32 {
+			return t.byCode.read(w, c, buffer, rows, from, to, func(texts *batch.Strings, code uint32) uint32 {
 				return t.one(t.fields[0].ofCode(texts, code))
 			})
 		}
@@ -104,11 +104,11 @@ type codeTables struct {
 }
 
 type codeTable struct {
-	texts   *batch.Texts
+	texts   *batch.Strings
 	numbers []uint32 // by code, plus 1; 0 for codes that were not seen
 }
 
-func (t *codeTables) of(texts *batch.Texts) []uint32 {
+func (t *codeTables) of(texts *batch.Strings) []uint32 {
 	for i := range t.latest {
 		if t.latest[i].texts == texts {
 			return t.latest[i].numbers
@@ -124,7 +124,7 @@ func (t *codeTables) of(texts *batch.Texts) []uint32 {
 
 // read writes the numbers of the selected rows to dst and returns them. It calls number for codes that it has not seen.
 func (t *codeTables) read(w *Worker, c segment.Column, dst, rows []uint32, from, to int,
-	number func(texts *batch.Texts, code uint32) uint32,
+	number func(texts *batch.Strings, code uint32) uint32,
 ) ([]uint32, error) {
 	codes, texts, err := w.readCodes(c, rows, from, to)
 	if err != nil {

@@ -17,7 +17,7 @@ type Sketch struct {
 	Others int
 
 	// Rows with a dictionary are counted by code first, so that each text is hashed once.
-	dict   *batch.Texts
+	dict   *batch.Strings
 	byCode []uint32
 	rows   []uint32
 }
@@ -90,8 +90,8 @@ func (k *Sketch) addTexts(w *Worker, c segment.Column, where *Filter, from, to i
 	return nil
 }
 
-// AddText adds rows that were counted elsewhere.
-func (k *Sketch) AddText(text string, rows int64) { k.counters[k.counterOf([]byte(text))] += rows }
+// AddString adds rows that were counted elsewhere.
+func (k *Sketch) AddString(text string, rows int64) { k.counters[k.counterOf([]byte(text))] += rows }
 
 // flush moves the counts by code to the counters.
 func (k *Sketch) flush() {

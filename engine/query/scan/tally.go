@@ -164,11 +164,11 @@ func (t *Tuples) countValues(s *segment.Section, field Field, n int, values func
 	if !ok {
 		return false, nil
 	}
-	var dict *batch.Texts
+	var dict *batch.Strings
 	kind := c.Kind()
 	switch {
 	case kind == batch.KindBool:
-	case kind.HasText() || field.Kind == FieldSource:
+	case kind.HasBytes() || field.Kind == FieldSource:
 		if dict, err = c.Dict(); err != nil || dict == nil {
 			return false, err
 		}

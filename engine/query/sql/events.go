@@ -744,9 +744,9 @@ func (t *eventsTable) value(sec *section, row, number int) (event.Leaf, error) {
 			return event.Leaf{}, err
 		}
 		if f.kind == fieldUserID {
-			return textLeaf(s.view.Identity.UserText(segment.KeyPerson(key), b.codes[at])), nil
+			return textLeaf(s.view.Identity.UserID(segment.KeyPerson(key), b.codes[at])), nil
 		}
-		return textLeaf(s.view.Identity.AnonText(segment.KeyPerson(key), b.codes[at])), nil
+		return textLeaf(s.view.Identity.AnonymousID(segment.KeyPerson(key), b.codes[at])), nil
 	}
 	return s.member(b, f, at), nil
 }

@@ -66,7 +66,7 @@ type values struct {
 	path    string
 	kind    batch.Kind
 	codes   []uint32
-	texts   *batch.Texts
+	texts   *batch.Strings
 	numbers []float64
 	ints    []int64
 	has     []bool

@@ -268,7 +268,7 @@ func (s *snapshot) text(at ref, path string) (event.Leaf, error) {
 		if c.Kind() != batch.KindString {
 			continue
 		}
-		text, ok, err := c.TextAt(int(at.row), &s.scratch)
+		text, ok, err := c.StringAt(int(at.row), &s.scratch)
 		if ok || err != nil {
 			return textLeaf(text), err
 		}

@@ -69,7 +69,7 @@ func position(line []byte, received int64) (*Position, error) {
 		return nil, badCursor(rej.Message)
 	}
 	b := d.Seal(received)
-	return &Position{Time: b.Times[row], EventID: string(b.IDText(nil, row))}, nil
+	return &Position{Time: b.Times[row], EventID: string(b.IDString(nil, row))}, nil
 }
 
 func badCursor(why string) error {

@@ -395,8 +395,8 @@ func (f *Fields) begin(name string) {
 	f.names = append(f.names, name)
 }
 
-// SetText adds a member with a string, unless it is empty.
-func (f *Fields) SetText(name string, text []byte) {
+// SetString adds a member with a string, unless it is empty.
+func (f *Fields) SetString(name string, text []byte) {
 	if len(text) > 0 {
 		f.begin(name)
 		f.json = Quote(f.json, text)

@@ -65,7 +65,7 @@ func (w *worker) whole(d *event.Draft, i int, class string, a Action) {
 	}
 	w.changed = append(w.changed, d.Path(i))
 	w.text = w.replacement(w.text[:0], class, a, scalarText(d, i))
-	d.SetText(i, w.text)
+	d.SetString(i, w.text)
 }
 
 // replacement appends the replacement of personal data: [email], or [email:hash].
@@ -148,7 +148,7 @@ func (w *worker) inText(d *event.Draft, i int) {
 		w.drop(d, i)
 	case changed:
 		w.changed = append(w.changed, d.Path(i))
-		d.SetText(i, out)
+		d.SetString(i, out)
 	}
 }
 

@@ -292,7 +292,7 @@ func (w *worker) address(d *event.Draft, i int, what string) {
 	switch kind {
 	case batch.KindString:
 		if w.text, changed = redact.AppendTruncated(w.text[:0], d.Text(i)); changed {
-			d.SetText(i, w.text)
+			d.SetString(i, w.text)
 		}
 	case batch.KindJSON:
 		if w.text, changed = redact.AppendTruncatedJSON(w.text[:0], d.Text(i)); changed {
@@ -300,7 +300,7 @@ func (w *worker) address(d *event.Draft, i int, what string) {
 		}
 	default:
 		changed = true
-		d.SetText(i, []byte("[ip]"))
+		d.SetString(i, []byte("[ip]"))
 	}
 	if changed {
 		w.changed = append(w.changed, d.Path(i))
@@ -395,7 +395,7 @@ func (w *worker) mark(d *event.Draft, path string, list []string) {
 		}
 		w.text = append(w.text, entry...)
 	}
-	d.AddText(path, w.text)
+	d.AddString(path, w.text)
 }
 
 // listed reports whether a comma-separated text contains an entry.

@@ -37,10 +37,10 @@ func readGA4(b *compat.Batch, record []byte) error {
 		parameter string
 		set       func(text []byte)
 	}{
-		{"page_location", func(text []byte) { context.In("page").SetText("url", text) }},
-		{"page_title", func(text []byte) { context.In("page").SetText("title", text) }},
-		{"page_referrer", func(text []byte) { context.SetText("referrer", text) }},
-		{"ga_session_id", func(text []byte) { context.SetText("sessionId", text) }},
+		{"page_location", func(text []byte) { context.In("page").SetString("url", text) }},
+		{"page_title", func(text []byte) { context.In("page").SetString("title", text) }},
+		{"page_referrer", func(text []byte) { context.SetString("referrer", text) }},
+		{"ga_session_id", func(text []byte) { context.SetString("sessionId", text) }},
 	} {
 		if text := parameters.ID(place.parameter); len(text) > 0 {
 			place.set(text)
@@ -60,20 +60,20 @@ func readGA4(b *compat.Batch, record []byte) error {
 	}
 
 	campaign := e.Object("collected_traffic_source")
-	context.SetText("utmSource", campaign.ID("manual_source"))
-	context.SetText("utmMedium", campaign.ID("manual_medium"))
-	context.SetText("campaign", campaign.ID("manual_campaign_name"))
-	context.SetText("utmTerm", campaign.ID("manual_term"))
-	context.SetText("utmContent", campaign.ID("manual_content"))
+	context.SetString("utmSource", campaign.ID("manual_source"))
+	context.SetString("utmMedium", campaign.ID("manual_medium"))
+	context.SetString("campaign", campaign.ID("manual_campaign_name"))
+	context.SetString("utmTerm", campaign.ID("manual_term"))
+	context.SetString("utmContent", campaign.ID("manual_content"))
 	device := e.Object("device")
-	context.SetText("device", device.ID("category"))
-	context.SetText("os", device.ID("operating_system"))
-	context.SetText("locale", device.ID("language"))
-	context.SetText("browser", firstText(device.Object("web_info").ID("browser"), device.ID("browser")))
+	context.SetString("device", device.ID("category"))
+	context.SetString("os", device.ID("operating_system"))
+	context.SetString("locale", device.ID("language"))
+	context.SetString("browser", firstText(device.Object("web_info").ID("browser"), device.ID("browser")))
 	place := e.Object("geo")
-	context.SetText("country", countryCode(place.ID("country")))
-	context.SetText("region", place.ID("region"))
-	context.SetText("city", place.ID("city"))
+	context.SetString("country", countryCode(place.ID("country")))
+	context.SetString("region", place.ID("region"))
+	context.SetString("city", place.ID("city"))
 
 	// Every event repeats the user properties. Those that it has set are enough.
 	if traits := traitsSetBy(e, micros); len(traits) > 0 {

@@ -30,9 +30,9 @@ func readPlausible(b *compat.Batch, record []byte) error {
 	var properties, context compat.Fields
 	page := context.In("page")
 	path := e.ID("pathname")
-	page.SetText("path", path)
+	page.SetString("path", path)
 	if host := e.ID("hostname"); len(host) > 0 {
-		page.SetText("url", append(append([]byte("https://"), host...), path...))
+		page.SetString("url", append(append([]byte("https://"), host...), path...))
 	}
 	for _, place := range [][2]string{
 		{"referrer", "referrer"},
@@ -49,13 +49,13 @@ func readPlausible(b *compat.Batch, record []byte) error {
 		{"utm_term", "utmTerm"},
 		{"utm_content", "utmContent"},
 	} {
-		context.SetText(place[1], e.ID(place[0]))
+		context.SetString(place[1], e.ID(place[0]))
 	}
 	keys := textsOf(e.Get("meta.key"))
 	values := textsOf(e.Get("meta.value"))
 	for i := range min(len(keys), len(values)) {
 		if !properties.HasValue(keys[i]) {
-			properties.SetText(keys[i], []byte(values[i]))
+			properties.SetString(keys[i], []byte(values[i]))
 		}
 	}
 	if revenue := e.Get("revenue_reporting_amount"); revenue != nil {

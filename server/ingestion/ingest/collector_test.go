@@ -84,7 +84,7 @@ func (m *memory) CommitEvents(_ context.Context, entry []byte) (ingest.Verdicts,
 	}
 	duplicate := make([]bool, b.N)
 	for i := range b.N {
-		id := string(b.IDText(nil, i))
+		id := string(b.IDString(nil, i))
 		duplicate[i] = m.seen[id]
 		m.seen[id] = true
 	}
@@ -94,7 +94,7 @@ func (m *memory) CommitEvents(_ context.Context, entry []byte) (ingest.Verdicts,
 		v.Letters = make([]*deadletter.Letter, b.N)
 		for i, why := range v.Refused {
 			if why != nil {
-				v.Letters[i] = &deadletter.Letter{ID: string(b.IDText(nil, i)), Reason: why.Code, Event: event.AppendJSON(nil, event.RowOf(b, i))}
+				v.Letters[i] = &deadletter.Letter{ID: string(b.IDString(nil, i)), Reason: why.Code, Event: event.AppendJSON(nil, event.RowOf(b, i))}
 			}
 		}
 	}

@@ -325,7 +325,7 @@ func (r *Request) seal() {
 }
 
 func cloneCodes(c batch.Codes) batch.Codes {
-	return batch.Codes{Row: slices.Clone(c.Row), Dict: batch.Texts{
+	return batch.Codes{Row: slices.Clone(c.Row), Dict: batch.Strings{
 		Off:   slices.Clone(c.Dict.Off),
 		Bytes: slices.Clone(c.Dict.Bytes),
 	}}

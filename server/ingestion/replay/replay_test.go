@@ -42,7 +42,7 @@ func (l *log) RestoreEvents(_ context.Context, entry []byte) (v ingest.Verdicts,
 	}
 	v.Duplicate, v.Refused = make([]bool, b.N), make([]*event.Reject, b.N)
 	for i := range b.N {
-		id := string(b.IDText(nil, i))
+		id := string(b.IDString(nil, i))
 		source, _ := b.Sources.At(i)
 		user, _ := b.Users.At(i)
 		_, seen := l.rows[id]

@@ -140,14 +140,14 @@ func decodeTexts(tb testing.TB, _ int) pair {
 		lengths = append(lengths, uint32(len(line)))
 	}
 	c := encoding.NewCompressor()
-	block := c.AppendTexts(nil, lengths, body)
+	block := c.AppendStrings(nil, lengths, body)
 	require.Less(tb, len(block), len(body))
 	block = append(block, make([]byte, encoding.Pad)...)
 	to := bytes.NewBuffer(make([]byte, 0, len(body)))
 	return pair{
 		n: len(body),
 		path: func() {
-			_, texts, err := c.ReadTexts(encoding.NewLane(block), len(lengths))
+			_, texts, err := c.ReadStrings(encoding.NewLane(block), len(lengths))
 			require.NoError(tb, err)
 			require.Len(tb, texts, len(body))
 		},

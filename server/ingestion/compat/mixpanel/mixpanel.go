@@ -303,8 +303,8 @@ func groups(x *compat.Exchange) error {
 			return nil
 		}
 		t.props.Reset()
-		t.props.SetText("groupType", key)
-		t.props.SetText("groupId", id)
+		t.props.SetString("groupType", key)
+		t.props.SetString("groupId", id)
 		set := o.Get("$set")
 		if set == nil {
 			set = o.Get("$set_once")

@@ -176,7 +176,7 @@ func (s *shared) add(index int, kind string, m compat.Object, head *compat.Head,
 		named := m.Object("properties")
 		for _, name := range []string{"name", "category"} {
 			if !named.Has([]byte(name)) {
-				s.props.SetText(name, m.ID(name))
+				s.props.SetString(name, m.ID(name))
 			}
 		}
 	case "group":
@@ -186,7 +186,7 @@ func (s *shared) add(index int, kind string, m compat.Object, head *compat.Head,
 			return nil
 		}
 		head.Name = []byte(groupEvent)
-		s.props.SetText("groupId", group)
+		s.props.SetString("groupId", group)
 		s.props.Set("traits", m.Get("traits"))
 		if err := s.member(index, head, group); err != nil {
 			return err
@@ -205,7 +205,7 @@ func (s *shared) member(index int, head *compat.Head, group []byte) error {
 		return nil // the event is rejected for the same reason
 	}
 	var f compat.Fields
-	f.SetText("groupId", group)
+	f.SetString("groupId", group)
 	return s.batch.Identify(index, head, f.AppendJSON(nil), false)
 }
 

@@ -23,8 +23,8 @@ func pixel(x *compat.Exchange, kind string) error {
 	var properties, about compat.Fields
 	head := compat.Head{}
 	for key, value := range x.Ctx.QueryArgs().All() {
-		name := string(event.ValidText(key))
-		value = event.ValidText(value)
+		name := string(event.ValidString(key))
+		value = event.ValidString(value)
 		switch name {
 		case "messageId":
 			head.ID = value
@@ -73,7 +73,7 @@ func setPath(f *compat.Fields, path string, value []byte) {
 		f = f.In(part)
 	}
 	if name := parts[len(parts)-1]; !f.Has(name) {
-		f.SetText(name, value)
+		f.SetString(name, value)
 	}
 }
 

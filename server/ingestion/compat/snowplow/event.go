@@ -57,7 +57,7 @@ func (p params) query(args *fasthttp.Args) {
 		if !ok || len(value) == 0 {
 			continue
 		}
-		p[name] = event.ValidText(value) // pages in Latin-1 send %E4
+		p[name] = event.ValidString(value) // pages in Latin-1 send %E4
 	}
 }
 
@@ -128,7 +128,7 @@ func (c *collecting) device() []byte {
 // kind determines the name and the properties of the event.
 func (c *collecting) kind(head *compat.Head) *event.Reject {
 	p := c.params
-	text := func(name, param string) { c.props.SetText(name, p[param]) }
+	text := func(name, param string) { c.props.SetString(name, p[param]) }
 	number := func(name, param string) {
 		if v, err := strconv.ParseFloat(string(p[param]), 64); err == nil && v-v == 0 {
 			c.props.Set(name, strconv.AppendFloat(nil, v, 'g', -1, 64))
@@ -197,7 +197,7 @@ func (c *collecting) selfDescribing(head *compat.Head) *event.Reject {
 		}
 	}
 	c.props.Base(inner.Get("data"))
-	c.about.SetText("schema", schema)
+	c.about.SetString("schema", schema)
 	return nil
 }
 
@@ -273,10 +273,10 @@ func (c *collecting) contextOf() *event.Reject {
 		if f.in != "" {
 			in = in.In(f.in)
 		}
-		in.SetText(f.name, p[f.param])
+		in.SetString(f.name, p[f.param])
 	}
 	if !c.quiet {
-		c.about.SetText("ip", p["ip"])
+		c.about.SetString("ip", p["ip"])
 	}
 	if n, err := strconv.Atoi(string(p["vid"])); err == nil {
 		c.about.Set("sessionIndex", strconv.AppendInt(nil, int64(n), 10))

@@ -134,6 +134,6 @@ func (c *Clock) correct(d *event.Draft, w *places) {
 	}
 	raw := d.TimeText()
 	d.SetTime(time + offset)
-	d.AddText(markRawTime, raw)
+	d.AddString(markRawTime, raw)
 	d.AddNumber(markOffset, float64(offset/micros))
 }

@@ -145,7 +145,7 @@ func (w *Worker) Apply(d *event.Draft, s Settings) {
 // add sets a field of context unless the client sent it.
 func add(d *event.Draft, p *event.Place, text string) {
 	if text != "" && !d.HasAt(p) {
-		d.AddTextAt(p, []byte(text))
+		d.AddStringAt(p, []byte(text))
 	}
 }
 
