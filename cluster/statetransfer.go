@@ -18,12 +18,38 @@ import (
 	"spoor/internal/vfs"
 )
 
-// State transfer. A node that needs log entries which were truncated receives the leader's state.
-// The Raft library sends it a snapshot, which here contains only an index: the state is in files,
-// and the library must not wait for them. The node rejects the snapshot while its state machine
-// lacks that state, receives the state of the leader meanwhile, and accepts the snapshot when the
-// leader sends it again. For a moment the state machine is ahead of the log, with
-// committed entries only; installedName records that for a restart in between.
+// State transfer brings a node the state of another one: when it needs log entries that were truncated, when its store is lost, or when
+// its replica is damaged.
+//
+// The Raft library would stream the state as a snapshot. That does not fit gigabytes of immutable files: a broken connection would
+// start over, files that the node has would be sent again, and the node would not answer its leader meanwhile. So a snapshot here has
+// only an index, which means "the state machine has everything up to here", and the files travel beside Raft (package statesync):
+//
+//	leader                               follower
+//	offers the snapshot at index S  -->  rejects it (errInstalling), and starts take
+//	holds its log                   <--  Fetch: a state at an index T >= S, piece by piece, with checksums
+//	offers S again and again             swap: records T in installedName, then replaces the state
+//	offers S                        -->  accepts it, because the state machine is durable up to T >= S
+//	sends the entries after S       -->  logs all of them, and applies those after T
+//
+// The invariant is that the state machine and the log together leave no gap: a snapshot is stored only when the state machine is
+// durable up to its index (accept), and a state is refused if it is older than the newest snapshot or the start of the log (swap).
+// The state may be ahead of the log. That is safe because a state has only committed entries, which no leader can take back. For the
+// same reason, it does not matter if the sender loses its leadership meanwhile.
+//
+// A crash at any point leaves a node that can start:
+//
+//   - During Fetch, the store is untouched. The next attempt keeps the pieces that have arrived.
+//   - Between writeInstalled and Swap, the record allows more than there is, which does no harm.
+//   - Swap is one rename of the engine's manifest, so there is the old state or the new one.
+//   - Between Swap and the accepted snapshot, the store is ahead of everything that the log knows. Open normally takes that for a
+//     store and a log from different times, and refuses to start; installedName tells it otherwise. That is why it is written first.
+//
+// A repair (ReplaceState) can go backwards, since the other node's state may be older than what this one has applied. The library does
+// not deliver entries twice, so swap applies them again from the local log before it lets the next one in, and writes a checkpoint.
+//
+// The transfer must also end on a busy leader. It would not if the leader moved on to a newer snapshot, or truncated the entries after
+// S, faster than the follower downloads; see offerSnapshot and HoldLog.
 
 // StateReceiver receives the state of other nodes.
 type StateReceiver interface {

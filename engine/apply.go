@@ -16,25 +16,56 @@ import (
 	"spoor/segment/batch"
 )
 
+// Apply turns the log into state. The log is the only write-ahead log: Apply syncs nothing, and an entry is durable because Raft has
+// it on a majority before it gets here. The store's own files only let the log be truncated. Three properties make this correct.
+//
+// Apply is deterministic. Replicas flush, merge, restart and offload at different times, and must still agree on every result. So
+// whatever a decision needs from outside is in the entry: the proposer stamps receivedAt, and turns "30 days" into cutoffs. A
+// decision may use local structures only to save work. The dedupe filters are such a structure: "no" is certain, and "maybe" is
+// settled by comparing the id with the memtables and segments. A replica with other filters searches more or less often, but finds
+// the same duplicates. Backpressure (awaitMemory) likewise changes when an entry is applied, never how. And if Apply cannot decide,
+// because a segment is unreadable or an entry is unknown, it stops the store. A guess or a skipped entry would fork the replica
+// silently, while a stopped one is repaired from the others.
+//
+// Entries can be applied again. The manifest has one index, Applied, and after a crash the log is replayed from there. Segments have
+// exactly the events up to Applied, so a replayed event is judged as it was the first time. The other files are saved with each
+// manifest as they are at that moment, which can be later than Applied:
+//
+//	log      ... 7 8 9 | 10 11 12 | 13 14
+//	                   ^ Applied  ^ Through
+//	segments ----------|
+//	identity, traits, documents, dead letters, audit log
+//	         ---------------------|
+//
+// Entries 10 to 12 then meet their own effects. The identity graph gives the same persons when it sees the same ids again. The other
+// stores remember the last index that they have, and skip such entries. A new type of entry must do one or the other, and must not
+// let state that can be ahead decide about state that is not; see applyIf. Deletions cannot meet that rule, so the manifest is never
+// behind one; see erase.go.
+//
+// Readers see a batch completely or not at all. One goroutine applies. It adds the rows of a batch and advances the applied index
+// under db.mem, and View takes the memtables and that index under the same lock. A flush replaces a memtable by its segment under
+// that lock too, so a view has each event exactly once. The filters are changed earlier, outside the lock, which is safe because
+// queries do not read them, and an id too many only costs a search.
+
 // A log entry is a byte for its type, followed by its content. The numbers are part of the log
 // format and must not change.
 //
-//	entryEvents     |  1 | encoded batch |
-//	entryIdentify   |  2 | text userId | text anonymousId |
-//	entryIdentifies |  8 | see person.AppendIdentifyCall |          links ids and sets traits
-//	entryPut        |  4 | text kind | text name | bytes value |    stores a document
-//	entryDelete     |  5 | text kind | text name |                  deletes a document
-//	entryErase      |  9 | JSON of an erasure.Request |             deletes data, see package erasure; with a version: since version 3
-//	entryRetention  | 10 | JSON of a retentionChange |              expires events; with lengthen: since version 4
-//	entryLetters    | 16 | see deadletter.Append |                  stores dead letters
-//	entryUnletter   | 17 | see deadletter.AppendBounds |            deletes dead letters
-//	entryHash       | 18 |                                          requests a hash of the state before it
-//	entryRefuse     | 19 | see person.AppendRefusedIDs |            rejects the deleted ids of another store; since version 2
-//	entryAudited    | 20 | see audit.AppendEntry | entry |           adds records to the audit log, and applies the entry that they are about, if any; since version 5
-//	entryAssign     | 21 | see person.AppendIdentifyCall |          sets traits that people do not have yet; since version 6
-//	entryIf         | 22 | uvarint version | entryPut or entryDelete |  applies that entry if its document has the version; since version 7
+//	entryEvents            |  1 | encoded batch |
+//	entryIdentify          |  2 | string userId | string anonymousId |
+//	entryIdentifies        |  8 | see person.AppendIdentifyCall |          links ids and sets traits
+//	entryPut               |  4 | string kind | string name | bytes value |    stores a document
+//	entryDelete            |  5 | string kind | string name |                  deletes a document
+//	entryErase             |  9 | JSON of an erasure.Request |             deletes data, see package erasure; with a version: since version 3
+//	entryRetention         | 10 | JSON of a retentionChange |              expires events; with lengthen: since version 4
+//	entryDeadLetters       | 16 | see deadletter.Append |                  stores dead letters
+//	entryRemoveDeadLetters | 17 | see deadletter.AppendBounds |            deletes dead letters
+//	entryHash              | 18 |                                          requests a hash of the state before it
+//	entryRefuse            | 19 | see person.AppendRefusedIDs |            rejects the deleted ids of another store; since version 2
+//	entryAudited           | 20 | see audit.AppendEntry | entry |           adds records to the audit log, and applies the entry that they are about, if any; since version 5
+//	entryAssign            | 21 | see person.AppendIdentifyCall |          sets traits that persons do not have yet; since version 6
+//	entryIf                | 22 | uvarint version | entryPut or entryDelete |  applies that entry if its document has the version; since version 7
 //
-// A text is a uvarint length and its bytes.
+// A string is a uvarint length and its bytes.
 const (
 	entryEvents   byte = 1
 	entryIdentify byte = 2
@@ -136,12 +167,12 @@ func SetReceivedAt(entry []byte, micros int64) { batch.SetEncodedReceivedAt(entr
 // PutEntry stores a document, for example a saved query or a setting. It replaces a document of the
 // same kind and name.
 func PutEntry(kind, name string, value []byte) []byte {
-	return append(appendText(appendText([]byte{entryPut}, kind), name), value...)
+	return append(appendString(appendString([]byte{entryPut}, kind), name), value...)
 }
 
 // DeleteEntry deletes a document.
 func DeleteEntry(kind, name string) []byte {
-	return appendText(appendText([]byte{entryDelete}, kind), name)
+	return appendString(appendString([]byte{entryDelete}, kind), name)
 }
 
 // IfEntry makes a PutEntry or DeleteEntry depend on the version of its document: Document.Index, or 0 if there is none.
@@ -150,7 +181,7 @@ func IfEntry(version uint64, change []byte) []byte {
 	return append(binary.AppendUvarint([]byte{entryIf}, version), change...)
 }
 
-func appendText(dst []byte, s string) []byte {
+func appendString(dst []byte, s string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 

@@ -17,6 +17,30 @@ import (
 	"spoor/segment"
 )
 
+// Compaction replaces segments by segments with the same content in a better shape: few files per day, sorted by person, without
+// deleted rows. compaction_policy.go chooses the files; this file replaces them. Each replica compacts on its own schedule, without
+// the log, so the one rule is that no result may depend on whether a merge has happened. A merge does three things to rows, and each
+// is something that queries already do while they read:
+//
+//   - It sorts them. Events of a person with the same time count in the order of arrival, which is the order of files. The policy
+//     only merges files that are adjacent among those of a day, and placeCompacted puts the output in their place.
+//   - It writes the current person of each row, if persons were merged since. It uses one snapshot of the identity graph for all its
+//     output, and records it in the segment, so that readers know whether they have to map persons again.
+//   - It drops deleted rows and fields. It uses one erasure.Set, and records the set's index in the file, so that readers apply only
+//     later deletions.
+//
+// Both snapshots are taken when the merge begins. Identify calls and deletions go on meanwhile, and treat the output like any older
+// file. This is why Apply does not wait while a merge reads and writes, which can take seconds, unless flushes pile up.
+// Merges exclude each other and state transfers (compactions.mu), and flushes only add files, so the input is still current at the end.
+//
+// The commit is one rename of the manifest. The output is synced before, and the input is deleted afterwards, when the last view that
+// has it is released. After a crash, the manifest names either the input or the output, and Open removes the other as orphans.
+//
+// The hard case is an error instead of a crash. If writing the manifest fails, nobody knows which one is on the disk, so neither side
+// may be deleted: the store keeps both, and stops. The exception is a full disk, where it goes on with the input, and the next
+// manifest that succeeds settles the question (saved.strays). Only an error before the commit has begun (errBefore) lets a merge
+// remove its output at once.
+
 // assembledRowBytes is the approximate memory per row while a segment is built.
 const assembledRowBytes = 192
 

@@ -15,6 +15,37 @@ import (
 	"spoor/segment"
 )
 
+// A deletion must take effect at once on every replica, but rewriting files takes up to hours, and each replica has other files. So
+// it has two phases.
+//
+// First it is in force. applyErase removes the person from the identity graph, the traits and the dead letters, stores the request as
+// a document, and publishes a new erasure.Set. No segment changes. Every view carries the set of its moment and masks what the set
+// deletes, so the data is gone from all results that begin after the entry. The set is rebuilt at each start from the documents and
+// the identity graph, and so survives restarts, backups and state transfers without a format of its own.
+//
+// Then it is erased. purge rewrites each file for which the set is due, and then the identity and traits files. It starts when the
+// store is idle, or after half of Options.EraseWithin, so that many deletions share one rewrite. OnErased then lets the node truncate
+// the log, which has the data too. EraseStatus does not report success while a reader still holds a replaced file. Backups and the
+// archive follow on their own; see backup_erase.go.
+//
+// Two invariants keep the first phase exact.
+//
+// A rule applies to the events that arrived before it, and to no others, but rows do not have a log index. Only files do. So a
+// deletion closes the memtable (closeBefore), and no file mixes rows from both sides of a rule unless the rule was applied to its
+// bytes when it was written (writeTables, merge). Two indexes per file then decide: a rule applies if it is newer than the file's
+// rows, and newer than the last deletion in its bytes (erasure.File). Deleting a whole person needs no such order: the person's number
+// is never used again, so it is enough to know the numbers that are gone.
+//
+// No manifest covers less of the log than the last deletion. The identity file can be ahead of the manifest (see apply.go). If it had
+// a deletion that the manifest did not cover, a restart would replay earlier events of that person against a graph that has forgotten
+// or refuses their ids, and would refuse them or store them under a new person, unlike other replicas. So a flush includes all
+// memtables up to the last deletion (closed), other commits flush first (commitCovered), and both hold db.erasures, so that no
+// deletion slips in before the manifest is written. commit panics if that is ever violated.
+//
+// A crash therefore finds one of two states. Either the manifest is from before the deletion, no file knows of it, and the log applies
+// it again; or the manifest covers it, and the set is rebuilt. A purge that was interrupted needs no record: which files are due follows
+// from the set and their indexes.
+
 // erasureDocument is the kind of the documents that record deletion requests: an erasure.Record by
 // its id. Apply writes them. Retention uses erasure.Document.
 const erasureDocument = "erasure"
