@@ -268,20 +268,7 @@ func (r *Reader) idsAt(dir *idDir, p int) (*idsOfPage, error) {
 	return r.decodeIDs(b, dir.ids(p), p < dir.uuidPages())
 }
 
-// EachIDHash calls f with the hash of every id.
-func (r *Reader) EachIDHash(f func(hash uint64)) error {
-	if err := r.loadIDs(); err != nil {
-		return err
-	}
-	for i := range r.ids {
-		if err := r.eachHashIn(&r.ids[i], f); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// eachHashIn is EachIDHash for a block. It leaves the cache to pages that are read again.
+// eachHashIn calls f with the hash of every id of a block. It leaves the cache to pages that are read again.
 func (r *Reader) eachHashIn(dir *idDir, f func(hash uint64)) error {
 	for p := range dir.pages {
 		b, err := r.region(dir.pages[p].ref)
