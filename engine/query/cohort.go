@@ -30,11 +30,8 @@ func (e *Engine) MembersOf(ctx context.Context, cohort *parser.InCohort) (*Cohor
 	if err != nil {
 		return nil, err
 	}
-	x, err := e.newExec(ctx, q, view)
-	if err != nil {
-		return nil, err
-	}
-	members, err := x.cohort(cohort)
+	x := e.open(ctx, q, view)
+	members, err := x.Cohort(cohort)
 	if err != nil {
 		return nil, err
 	}

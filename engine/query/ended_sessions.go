@@ -6,8 +6,10 @@ import (
 	"math"
 	"slices"
 
+	"spoor/engine/query/kinds/events"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
+	"spoor/engine/query/source"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -82,10 +84,8 @@ func (e *Engine) EndedSessions(ctx context.Context, after Position, upTo int64) 
 		return page, nil
 	}
 	f := sessionFinder{after: after.Received}
-	if f.x, err = e.newExec(ctx, q, view); err != nil {
-		return nil, err
-	}
-	if f.sel, err = f.x.selects(&everyEvent); err != nil {
+	f.x = e.open(ctx, q, view)
+	if f.sel, err = f.x.Select(&source.EveryEvent); err != nil {
 		return nil, err
 	}
 	page.Sessions, err = f.all(r.rows)
@@ -94,8 +94,8 @@ func (e *Engine) EndedSessions(ctx context.Context, after Position, upTo int64) 
 
 // sessionFinder finds the sessions of new events.
 type sessionFinder struct {
-	x     *exec
-	sel   *selection
+	x     *source.Source
+	sel   *source.Selection
 	after int64 // receivedAt of the last event that is not new
 }
 
@@ -106,10 +106,10 @@ type moment struct {
 }
 
 func (f *sessionFinder) all(rows []feedRow) (list []EndedSession, err error) {
-	identity := f.x.view.Identity
+	identity := f.x.View.Identity
 	found := make([]moment, len(rows))
 	for i, row := range rows {
-		found[i] = moment{identity.Person(row.person), row.time}
+		found[i] = moment{identity.Person(row.Person), row.Time}
 	}
 	slices.SortFunc(found, func(a, b moment) int { return cmp.Or(cmp.Compare(a.person, b.person), cmp.Compare(a.time, b.time)) })
 	found = slices.Compact(found)
@@ -169,13 +169,13 @@ type personSweep struct {
 
 	parts []scan.Part
 	open  map[uint32]*openSession
-	ended [][]eventRef // those with new events
+	ended [][]events.Ref // those with new events
 	// isCut is set if a session may have begun before the days that were read.
 	isCut bool
 }
 
 type openSession struct {
-	refs      []eventRef
+	refs      []events.Ref
 	hasNew    bool
 	isLastNew bool
 	mayBeCut  bool
@@ -185,7 +185,7 @@ func newPersonSweep(f *sessionFinder, found []moment) *personSweep {
 	lo, hi := found[0].person, found[len(found)-1].person+1
 	s := &personSweep{
 		f: f, new: make(map[moment]bool, len(found)), days: map[int32]bool{}, open: map[uint32]*openSession{},
-		w: scan.NewWorker(scan.Persons{Lo: lo, Hi: hi}, f.x.view.Identity), among: make([]uint64, (hi-lo+63)/64),
+		w: scan.NewWorker(scan.Persons{Lo: lo, Hi: hi}, f.x.View.Identity), among: make([]uint64, (hi-lo+63)/64),
 	}
 	for _, m := range found {
 		s.new[m] = true
@@ -198,20 +198,20 @@ func newPersonSweep(f *sessionFinder, found []moment) *personSweep {
 // run reads the days with new events, so many days before each, and those after them on which sessions go on.
 func (s *personSweep) run(earlier int32) error {
 	last := int32(math.MinInt32)
-	for i := range s.f.x.days {
-		d := &s.f.x.days[i]
-		isWanted := d.day == last+1 && s.goesOn(d.day)
+	for i := range s.f.x.Days {
+		d := &s.f.x.Days[i]
+		isWanted := d.Number == last+1 && s.goesOn(d.Number)
 		for ahead := range earlier + 1 {
-			isWanted = isWanted || s.days[d.day+ahead]
+			isWanted = isWanted || s.days[d.Number+ahead]
 		}
 		if !isWanted {
 			continue
 		}
-		wasSkipped := i > 0 && s.f.x.days[i-1].day == d.day-1 && last != d.day-1
+		wasSkipped := i > 0 && s.f.x.Days[i-1].Number == d.Number-1 && last != d.Number-1
 		if err := s.read(d, wasSkipped); err != nil {
 			return err
 		}
-		last = d.day
+		last = d.Number
 	}
 	for _, o := range s.open {
 		if err := s.end(o); err != nil {
@@ -225,7 +225,7 @@ func (s *personSweep) run(earlier int32) error {
 func (s *personSweep) goesOn(day int32) bool {
 	midnight := int64(day) * segment.MicrosPerDay
 	for _, o := range s.open {
-		if o.hasNew && midnight-o.refs[len(o.refs)-1].time <= parser.DefaultGap {
+		if o.hasNew && midnight-o.refs[len(o.refs)-1].Time <= parser.DefaultGap {
 			return true
 		}
 	}
@@ -233,37 +233,37 @@ func (s *personSweep) goesOn(day int32) bool {
 }
 
 // read adds the events of a day. wasSkipped says that there are events on the day before that were not read.
-func (s *personSweep) read(d *dayData, wasSkipped bool) error {
-	if err := s.f.x.ctx.Err(); err != nil {
+func (s *personSweep) read(d *source.Day, wasSkipped bool) error {
+	if err := s.f.x.Err(); err != nil {
 		return err
 	}
 	always := scan.Times{From: math.MinInt64, To: math.MaxInt64}
-	parts, err := s.f.x.parts(d, s.f.sel, always)
+	parts, err := s.f.x.Parts(d, s.f.sel, always)
 	if err != nil {
 		return err
 	}
 	var keys scan.Keys
-	if err := s.w.KeysOf(s.among, d.day, parts, always, true, &keys); err != nil {
+	if err := s.w.KeysOf(s.among, d.Number, parts, always, true, &keys); err != nil {
 		return err
 	}
 	first := uint32(len(s.parts))
 	s.parts = append(s.parts, parts...)
-	midnight := int64(d.day) * segment.MicrosPerDay
+	midnight := int64(d.Number) * segment.MicrosPerDay
 	for i, k := range keys.K {
-		ref := eventRef{segment.KeyTime(k, d.day), first + uint32(keys.Part[i]), keys.Row[i], segment.KeyPerson(k)}
-		o := s.open[ref.person]
-		if o != nil && ref.time-o.refs[len(o.refs)-1].time > parser.DefaultGap {
+		ref := events.Ref{Time: segment.KeyTime(k, d.Number), Part: first + uint32(keys.Part[i]), Row: keys.Row[i], Person: segment.KeyPerson(k)}
+		o := s.open[ref.Person]
+		if o != nil && ref.Time-o.refs[len(o.refs)-1].Time > parser.DefaultGap {
 			if err := s.end(o); err != nil {
 				return err
 			}
 			o = nil
 		}
 		if o == nil {
-			o = &openSession{mayBeCut: wasSkipped && ref.time-midnight <= parser.DefaultGap}
-			s.open[ref.person] = o
+			o = &openSession{mayBeCut: wasSkipped && ref.Time-midnight <= parser.DefaultGap}
+			s.open[ref.Person] = o
 		}
 		o.refs = append(o.refs, ref)
-		o.isLastNew = s.new[moment{ref.person, ref.time}]
+		o.isLastNew = s.new[moment{ref.Person, ref.Time}]
 		o.hasNew = o.hasNew || o.isLastNew
 	}
 	return nil
@@ -277,7 +277,7 @@ func (s *personSweep) end(o *openSession) error {
 	s.isCut = s.isCut || o.mayBeCut
 	if !o.isLastNew {
 		last := o.refs[len(o.refs)-1]
-		received, err := s.parts[last.part].S.ReceivedAt(int(last.row))
+		received, err := s.parts[last.Part].S.ReceivedAt(int(last.Row))
 		if err != nil || received > s.f.after { // it comes on a later page
 			return err
 		}
@@ -286,14 +286,14 @@ func (s *personSweep) end(o *openSession) error {
 	return nil
 }
 
-func (f *sessionFinder) describe(s *personSweep, refs []eventRef) (EndedSession, error) {
+func (f *sessionFinder) describe(s *personSweep, refs []events.Ref) (EndedSession, error) {
 	first, last := refs[0], refs[len(refs)-1]
-	identity := f.x.view.Identity
+	identity := f.x.View.Identity
 	session := EndedSession{
-		Person: identity.Name(first.person), Start: first.time, End: last.time, Events: len(refs),
-		EntryEvent: s.parts[first.part].S.Event(), ExitEvent: s.parts[last.part].S.Event(),
+		Person: identity.Name(first.Person), Start: first.Time, End: last.Time, Events: len(refs),
+		EntryEvent: s.parts[first.Part].S.Event(), ExitEvent: s.parts[last.Part].S.Event(),
 	}
-	userID, anonymousIDs := identity.IDs(first.person, 1)
+	userID, anonymousIDs := identity.IDs(first.Person, 1)
 	session.UserID = userID
 	if userID == nil && len(anonymousIDs) > 0 {
 		session.AnonymousID = anonymousIDs[0]
@@ -308,9 +308,9 @@ func (f *sessionFinder) describe(s *personSweep, refs []eventRef) (EndedSession,
 }
 
 // page returns the first page of some events.
-func (s *personSweep) page(refs []eventRef) (string, error) {
+func (s *personSweep) page(refs []events.Ref) (string, error) {
 	for _, ref := range refs[:min(len(refs), maxPageTries)] {
-		columns, err := s.parts[ref.part].S.Columns(pagePath)
+		columns, err := s.parts[ref.Part].S.Columns(pagePath)
 		if err != nil {
 			return "", err
 		}
@@ -318,7 +318,7 @@ func (s *personSweep) page(refs []eventRef) (string, error) {
 			if c.Kind() != batch.KindString {
 				continue
 			}
-			if text, ok, err := c.StringAt(int(ref.row), &s.scratch); ok || err != nil {
+			if text, ok, err := c.StringAt(int(ref.Row), &s.scratch); ok || err != nil {
 				return string(text), err
 			}
 		}

@@ -4,8 +4,50 @@ import (
 	"slices"
 	"time"
 
+	"spoor/engine/query/scan"
+	"spoor/engine/query/source"
 	"spoor/segment"
 )
+
+// rowsIn counts the rows of the days in a time range.
+func rowsIn(x *source.Source, times scan.Times) (rows int64) {
+	eachSection(x, times, func(s *segment.Section) { rows += int64(s.Rows()) })
+	return rows
+}
+
+func eachSection(x *source.Source, times scan.Times, f func(s *segment.Section)) {
+	for d := range x.Days {
+		first := int64(x.Days[d].Number) * segment.MicrosPerDay
+		if first >= times.To || first+segment.MicrosPerDay <= times.From {
+			continue
+		}
+		for _, file := range x.Days[d].Files {
+			for i := range file.Sections {
+				f(&file.Sections[i])
+			}
+		}
+	}
+}
+
+func blocksIn(x *source.Source, times scan.Times) (blocks int64) {
+	eachSection(x, times, func(s *segment.Section) { blocks += int64(s.Blocks()) })
+	return blocks
+}
+
+func statistics(x *source.Source, start time.Time) Stats {
+	s := Stats{
+		RowsScanned: x.Counters.Rows.Load(), BlocksRead: x.Counters.KeyBlocks.Load() + x.Counters.Blocks.Load(),
+		Segments: len(x.View.Segments),
+	}
+	for _, r := range x.View.Segments {
+		s.BytesRead += r.BytesRead()
+	}
+	s.BytesRead -= x.BytesBefore
+	s.BlocksSkipped = max(0, blocksIn(x, x.Looked)-x.Counters.KeyBlocks.Load())
+	s.Partitions = len(x.DaysOf(x.Times()))
+	s.ElapsedMS = milliseconds(start)
+	return s
+}
 
 // Plan describes how a query ran. Times are in milliseconds.
 type Plan struct {
@@ -13,8 +55,8 @@ type Plan struct {
 	Of    string `json:"of"`   // the kind of the query
 	Query string `json:"query"`
 	// Strategy is how a funnel was computed, and why not faster.
-	Strategy string  `json:"strategy,omitempty"`
-	Stages   []Stage `json:"stages"`
+	Strategy string         `json:"strategy,omitempty"`
+	Stages   []source.Stage `json:"stages"`
 	// What the store has, and how much of it the query read.
 	Partitions Coverage `json:"partitions"` // days
 	Files      Coverage `json:"files"`      // including the memtable
@@ -30,14 +72,6 @@ type Plan struct {
 	BytesRead   int64    `json:"bytes_read"`
 	ElapsedMS   float64  `json:"elapsed_ms"`
 	Warnings    []string `json:"warnings,omitempty"`
-}
-
-// Stage is a part of the work.
-type Stage struct {
-	Name    string  `json:"name"`
-	MS      float64 `json:"ms"`
-	Rows    int64   `json:"rows,omitempty"`    // decoded in it
-	Workers int     `json:"workers,omitempty"` // goroutines that shared it
 }
 
 // Coverage is how many of the things in the store the query read, and why it skipped the others.
@@ -87,14 +121,14 @@ func nearer(a, b string) string {
 }
 
 // survey counts the files and their contents by the reason for which the query read or skipped them.
-func (p *Plan) survey(x *exec) error {
+func (p *Plan) survey(x *source.Source) error {
 	days := map[int32]string{}
-	for _, r := range x.view.Segments {
+	for _, r := range x.View.Segments {
 		file := prunedByTime
 		sections := r.Sections()
 		for i := range sections {
 			s := &sections[i]
-			reason, err := x.pruned(s)
+			reason, err := pruned(x, s)
 			if err != nil {
 				return err
 			}
@@ -119,18 +153,18 @@ func (p *Plan) survey(x *exec) error {
 }
 
 // pruned returns why the query skips a section, or "".
-func (x *exec) pruned(s *segment.Section) (reason string, err error) {
+func pruned(x *source.Source, s *segment.Section) (reason string, err error) {
 	switch {
-	case s.MaxTime() < x.looked.From || s.MinTime() >= x.looked.To:
+	case s.MaxTime() < x.Looked.From || s.MinTime() >= x.Looked.To:
 		return prunedByTime, nil
-	case x.view.Gone(s):
+	case x.View.Gone(s):
 		return prunedByErasure, nil
-	case len(x.sels) == 0: // it reads all events
+	case len(x.Selections) == 0: // it reads all events
 		return "", nil
 	}
 	reason = prunedByEvent
-	for _, sel := range x.sels {
-		where, ok := sel.match(s.Event())
+	for _, sel := range x.Selections {
+		where, ok := sel.Match(s.Event())
 		if !ok {
 			continue
 		}
@@ -142,28 +176,3 @@ func (x *exec) pruned(s *segment.Section) (reason string, err error) {
 	}
 	return reason, nil
 }
-
-// stageRecorder measures the stages of a query. A nil recorder does nothing.
-type stageRecorder struct {
-	stages []Stage
-	last   time.Time
-	now    func() time.Time
-}
-
-func newStageRecorder(now func() time.Time) *stageRecorder {
-	return &stageRecorder{last: now(), now: now}
-}
-
-// Stage ends a stage, which began when the previous one ended.
-func (r *stageRecorder) Stage(name string, rows int64, workers int) {
-	if r == nil {
-		return
-	}
-	t := r.now()
-	r.stages = append(r.stages, Stage{Name: name, MS: inMilliseconds(t.Sub(r.last)), Rows: rows, Workers: workers})
-	r.last = t
-}
-
-func (r *stageRecorder) Stages() []Stage { return r.stages }
-
-func inMilliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

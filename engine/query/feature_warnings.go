@@ -14,15 +14,12 @@ func (e *Engine) FeatureWarnings(ctx context.Context, f *parser.Feature) ([]stri
 	}
 	defer view.Release()
 	q := &parser.Query{Kind: parser.KindEvents, TZ: parser.DefaultTZ, Range: parser.Range{Last: parser.DefaultLast}, Where: f.Where}
-	x, err := e.newExec(ctx, q, view)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := x.selects(&f.Of); err != nil {
+	x := e.open(ctx, q, view)
+	if _, err := x.Select(&f.Of); err != nil {
 		return nil, err
 	}
 	if f.Agg.HasField() && f.Since == 0 {
-		x.field(&f.Field)
+		x.Field(&f.Field)
 	}
-	return x.warnings, nil
+	return x.Warned(), nil
 }

@@ -10,8 +10,11 @@ import (
 
 	"spoor/engine"
 	"spoor/engine/event"
+	"spoor/engine/query/kinds/events"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/result"
 	"spoor/engine/query/scan"
+	"spoor/engine/query/source"
 	"spoor/segment"
 )
 
@@ -32,7 +35,7 @@ func ParsePosition(text string) (p Position, err error) {
 	var rest string
 	n, _ := fmt.Sscanf(text, "%d-%d%s", &p.Received, &p.Index, &rest)
 	if n != 2 || p.Received < 0 {
-		return Position{}, failf("bad_position", "%.40q is not a position in the stream of events; leave it out to begin now", text)
+		return Position{}, result.Errorf("bad_position", "%.40q is not a position in the stream of events; leave it out to begin now", text)
 	}
 	return p, nil
 }
@@ -103,7 +106,7 @@ func (e *Engine) LatestPosition() (Position, error) {
 // CheckFeed returns an error if a query cannot be the filter of a feed, because it depends on other events.
 func CheckFeed(q *parser.Query) error {
 	if q.Dependencies()&(parser.OnCohorts|parser.OnPersonValues) != 0 {
-		return failf("bad_feed", "new events cannot be filtered by cohorts, initial() or latest(), which depend on all "+
+		return result.Errorf("bad_feed", "new events cannot be filtered by cohorts, initial() or latest(), which depend on all "+
 			"events of a person; use properties or traits, such as user.plan")
 	}
 	return nil
@@ -124,11 +127,11 @@ type feedReader struct {
 
 type feedRow struct {
 	received int64
-	eventRef
+	events.Ref
 }
 
 func newFeedReader(limit int, after, upTo int64) *feedReader {
-	return &feedReader{limit: limit, after: after, upTo: upTo, trimAt: 2*limit + chunkEvents, arrivals: map[*segment.Section]arrival{}}
+	return &feedReader{limit: limit, after: after, upTo: upTo, trimAt: 2*limit + events.ChunkEvents, arrivals: map[*segment.Section]arrival{}}
 }
 
 // fresh returns the view with only the segments that have new events. last is the receivedAt of the last one that can be on
@@ -166,42 +169,39 @@ func (r *feedReader) read(ctx context.Context, e *Engine, q *parser.Query, view 
 		return err
 	}
 	for {
-		refs := make([]eventRef, len(r.rows))
+		refs := make([]events.Ref, len(r.rows))
 		for i := range r.rows {
-			refs[i] = r.rows[i].eventRef
+			refs[i] = r.rows[i].Ref
 		}
-		maxBytes := maxChunkBytes
+		maxBytes := events.MaxChunkBytes
 		if n := len(r.rows); n == 0 || r.rows[0].received == r.rows[n-1].received { // the page cannot be shorter
 			maxBytes = math.MaxInt
 		}
-		if r.events, err = (&rowReader{x: x}).read(parts, refs, maxBytes); err != errTooLong {
+		if r.events, err = (&events.RowReader{View: x.View}).Read(parts, refs, maxBytes); err != events.ErrTooLong {
 			return err
 		}
-		r.limit = max(min(r.limit, len(r.rows))/chunkShrink, 1)
+		r.limit = max(min(r.limit, len(r.rows))/events.ChunkShrink, 1)
 		r.trim()
 	}
 }
 
 // find collects the rows of the page, but does not read the events.
-func (r *feedReader) find(ctx context.Context, e *Engine, q *parser.Query, view *engine.View) (*exec, []scan.Part, error) {
-	x, err := e.newExec(ctx, q, view)
-	if err != nil {
-		return nil, nil, err
-	}
-	sel, err := x.selects(&q.Events.Of)
+func (r *feedReader) find(ctx context.Context, e *Engine, q *parser.Query, view *engine.View) (*source.Source, []scan.Part, error) {
+	x := e.open(ctx, q, view)
+	sel, err := x.Select(&q.Events.Of)
 	if err != nil {
 		return nil, nil, err
 	}
 	w := scan.NewWorker(scan.Persons{Hi: uint32(view.Identity.Persons())}, view.Identity)
 	var parts []scan.Part
-	for _, day := range r.inOrderOfArrival(x.days) {
+	for _, day := range r.inOrderOfArrival(x.Days) {
 		if day.first > r.upTo {
 			break
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, nil, err
 		}
-		ofDay, err := x.parts(day.dayData, sel, scan.Times{From: math.MinInt64, To: math.MaxInt64})
+		ofDay, err := x.Parts(day.Day, sel, scan.Times{From: math.MinInt64, To: math.MaxInt64})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -220,18 +220,18 @@ func (r *feedReader) find(ctx context.Context, e *Engine, q *parser.Query, view 
 }
 
 type arrivedDay struct {
-	*dayData
+	*source.Day
 	first int64 // receivedAt
 }
 
 // inOrderOfArrival sorts days by their first new event. Most events arrive on their day, so a page needs few days.
-func (r *feedReader) inOrderOfArrival(days []dayData) []arrivedDay {
+func (r *feedReader) inOrderOfArrival(days []source.Day) []arrivedDay {
 	list := make([]arrivedDay, 0, len(days))
 	for i := range days {
 		first := int64(math.MaxInt64)
-		for _, file := range days[i].files {
-			for s := range file.sections {
-				if a, isFresh := r.arrivals[&file.sections[s]]; isFresh {
+		for _, file := range days[i].Files {
+			for s := range file.Sections {
+				if a, isFresh := r.arrivals[&file.Sections[s]]; isFresh {
 					first = min(first, a.first)
 				}
 			}
@@ -269,7 +269,7 @@ func (r *feedReader) collect(w *scan.Worker, p *scan.Part, part uint32) error {
 		for i, at := range received {
 			if r.takes(at) && (selected == nil || selected.Has(i)) {
 				k := keys[i]
-				ref := eventRef{segment.KeyTime(k, p.S.Day()), part, uint32(from + i), segment.KeyPerson(k)}
+				ref := events.Ref{Time: segment.KeyTime(k, p.S.Day()), Part: part, Row: uint32(from + i), Person: segment.KeyPerson(k)}
 				r.rows = append(r.rows, feedRow{at, ref})
 			}
 		}
@@ -285,8 +285,8 @@ func (r *feedReader) takes(received int64) bool { return received > r.after && r
 // trim sorts the rows and drops those after the page.
 func (r *feedReader) trim() {
 	slices.SortFunc(r.rows, func(a, b feedRow) int {
-		return cmp.Or(cmp.Compare(a.received, b.received), cmp.Compare(a.time, b.time), cmp.Compare(a.part, b.part),
-			cmp.Compare(a.row, b.row))
+		return cmp.Or(cmp.Compare(a.received, b.received), cmp.Compare(a.Time, b.Time), cmp.Compare(a.Part, b.Part),
+			cmp.Compare(a.Row, b.Row))
 	})
 	if len(r.rows) <= r.limit {
 		return
@@ -300,5 +300,5 @@ func (r *feedReader) trim() {
 		r.upTo = last
 		r.rows = r.rows[:end]
 	}
-	r.trimAt = 2*len(r.rows) + chunkEvents
+	r.trimAt = 2*len(r.rows) + events.ChunkEvents
 }

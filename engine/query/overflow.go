@@ -3,13 +3,15 @@ package query
 import (
 	"math"
 	"reflect"
+
+	"spoor/engine/query/result"
 )
 
 // dropOverflows removes the numbers from a result that are infinite or NaN, such as the sum of two values of 1e308. JSON has no way
 // to write them. It fails if the result cannot do without one.
 func dropOverflows(a Result) error {
 	if dropOverflowsIn(reflect.ValueOf(a)) {
-		return failf(ErrTooMuch, "a number in the result is too large to calculate, because events have values such as 1e308")
+		return result.Errorf(result.ErrTooMuch, "a number in the result is too large to calculate, because events have values such as 1e308")
 	}
 	return nil
 }

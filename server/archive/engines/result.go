@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"spoor/engine/query"
+	"spoor/engine/query/kinds/attribution"
+	"spoor/engine/query/kinds/experiment"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/sqlgen"
 )
@@ -785,7 +787,7 @@ func (r *reader) attribution(rows []row) *query.AttributionResult {
 			value = &v
 		}
 		if q.Cost != nil {
-			costs = query.CostsOf(x.number(n+2), conversions, value)
+			costs = attribution.CostsOf(x.number(n+2), conversions, value)
 		}
 		return conversions, value, costs
 	}
@@ -819,7 +821,7 @@ func (r *reader) experiment(rows []row) *query.ExperimentResult {
 			Variant: r.Key(0, x[1]), Converted: x.int(2) > 0, Value: x.number(3), Before: x.number(4), People: x.int(5),
 		})
 	}
-	a := query.NewExperimentResult(r.q, responses, multiple)
+	a := experiment.NewResult(r.q, responses, multiple)
 	warnings := a.Warnings
 	a.Common = r.common()
 	a.Warnings = warnings

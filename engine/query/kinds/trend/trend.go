@@ -1,0 +1,359 @@
+// Package trend computes measures and formulas over time.
+package trend
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"spoor/engine/query/aggregate"
+	"spoor/engine/query/kinds"
+	"spoor/engine/query/measure"
+	"spoor/engine/query/parser"
+	"spoor/engine/query/result"
+	"spoor/engine/query/scan"
+	"spoor/engine/query/source"
+	"spoor/engine/value"
+)
+
+// Result is the result of a trend.
+type Result struct {
+	result.Common
+	By     []string `json:"by,omitempty"`
+	Series []Series `json:"series"`
+	// Previous is the range that `compare` compares with.
+	Previous *result.TimeRange `json:"previous,omitempty"`
+}
+
+// Series is one measure of one group over time.
+type Series struct {
+	Measure string  `json:"measure"`
+	Event   string  `json:"event"` // "" if the query names the series
+	Key     []any   `json:"key"`
+	Other   bool    `json:"other,omitempty"`
+	Points  []Point `json:"points"`
+
+	// With `compare`: the values of the whole range and of the previous one, and the change as a share of the latter.
+	// Change is nil if there was nothing before.
+	Total         *float64 `json:"total,omitempty"`
+	PreviousTotal *float64 `json:"previous_total,omitempty"`
+	Change        *float64 `json:"change,omitempty"`
+
+	persons, previous []int // behind each point; only counted to hide small groups
+}
+
+// Point is the value of the period that begins at T. It is null if there is none, or if the period has not
+// begun.
+type Point struct {
+	T     string   `json:"t"`
+	Value *float64 `json:"value"`
+	// InProgress marks a period that is not over, so that its numbers can still change.
+	InProgress bool `json:"in_progress,omitempty"`
+	// Previous is the value of the same period in the previous range.
+	Previous *float64 `json:"previous,omitempty"`
+}
+
+// Kind runs `trend` queries.
+var Kind = kinds.Define(newPlan)
+
+type plan struct {
+	*source.Source
+	ranges []measuredRange
+	// measurements are those of all series, measures and ranges. With small groups hidden, each is followed by one of its persons.
+	measurements []measurement
+}
+
+type measurement struct {
+	measure.Measurement
+	windows *windows
+}
+
+func newPlan(src *source.Source) (x *plan, err error) {
+	x = &plan{Source: src}
+	if x.ranges, err = x.trendRanges(); err != nil {
+		return nil, err
+	}
+	for _, s := range x.Query.Trend.Series {
+		for i := range s.Measures {
+			m := &s.Measures[i]
+			switch {
+			case m.Window.Cumulative:
+				err = x.Refuse("the difference between two totals", "leave out `cumulative`")
+			case !m.Agg.Definition().ShowsNoEvent:
+				err = x.Refuse("the value of one event", "use avg, median or sum")
+			}
+			if err == nil {
+				err = x.planMeasure(m)
+			}
+			if err == nil && x.Least > 0 {
+				err = x.planMeasure(personsOf(m))
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return x, nil
+}
+
+// planMeasure adds a measurement for each range.
+func (x *plan) planMeasure(m *parser.Measure) error {
+	sel, err := x.Select(&m.Of)
+	if err != nil {
+		return err
+	}
+	if input := m.Input(); input != nil && m.Agg.Input() != aggregate.Values {
+		x.NoteNumericMeasure(input, sel)
+	}
+	by := x.ByFields()
+	if m.Total {
+		by = nil
+	}
+	for r := range x.ranges {
+		w, err := x.windows(m.Window, x.ranges, r)
+		if err != nil {
+			return err
+		}
+		times := scan.Times{From: w.from, To: x.ranges[r].To}
+		x.measurements = append(x.measurements, measurement{measure.Measurement{Measure: m, Selection: sel, Times: times, By: by, Periods: w.parts}, w})
+	}
+	return nil
+}
+
+// partial has the cells of each measurement. All number their groups in the same way, except for totals, which have one.
+type partial struct {
+	Groups *scan.Tuples
+	Cells  []*measure.Cells
+}
+
+func (x *plan) Partial() (p *partial, err error) {
+	p = &partial{Groups: scan.NewTuples(len(x.Query.By)), Cells: make([]*measure.Cells, len(x.measurements))}
+	for i, m := range x.measurements {
+		groups := p.Groups
+		if m.Total {
+			groups = scan.NewTuples(0)
+		}
+		if p.Cells[i], err = measure.Run(x.Source, m.Measurement, groups); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+func (x *plan) Merge(parts []*partial) *partial {
+	sum := &partial{Groups: scan.NewTuples(len(x.Query.By))}
+	for i, m := range x.measurements {
+		cells := measure.NewCells(x.Source, m.Measure, m.Periods.Len())
+		for _, p := range parts {
+			if m.Total {
+				cells.MergeGroup(0, 0, p.Cells[i], 0)
+			} else {
+				cells.MergeGroups(sum.Groups, 0, p.Cells[i], p.Groups)
+			}
+		}
+		sum.Cells = append(sum.Cells, cells)
+	}
+	return sum
+}
+
+func (x *plan) Finish(p *partial) (*Result, error) {
+	a := &Result{Series: []Series{}, By: x.ByNames()}
+	if len(x.ranges) > 1 {
+		a.Previous = &result.TimeRange{From: x.FormatLocal(x.ranges[1].From), To: x.FormatLocal(x.ranges[1].To)}
+	}
+	next := 0
+	take := func(byRange [][]*windowed) {
+		for r := range byRange {
+			m := &x.measurements[next]
+			byRange[r] = append(byRange[r], &windowed{Cells: p.Cells[next], windows: m.windows, isTotal: m.Total, stop: x.Err})
+			next++
+		}
+	}
+	var all []seriesData
+	for i := range x.Query.Trend.Series {
+		data := seriesData{Series: &x.Query.Trend.Series[i], ranges: make([][]*windowed, len(x.ranges)), persons: make([][]*windowed, len(x.ranges))}
+		for range data.Measures {
+			take(data.ranges)
+			if x.Least > 0 {
+				take(data.persons)
+			}
+		}
+		all = append(all, data)
+	}
+	listed, others := x.trendGroups(all, p.Groups)
+	for i := range x.Query.By {
+		x.WarnOfLists(&x.Query.By[i].Field, len(listed), func(g int) any { return listed[g].key[i] })
+	}
+	for _, s := range all {
+		x.trendSeries(a, s, listed, others, x.ranges)
+	}
+	return a, x.Err()
+}
+
+// seriesData is one series of a trend: the values of its measures in the range of the query, and in the one that it is
+// compared with, if any.
+type seriesData struct {
+	*parser.Series
+	ranges  [][]*windowed
+	persons [][]*windowed // personsOf each measure, if small groups are hidden
+}
+
+// has reports whether a period has any events that the series counts.
+func (s seriesData) has(group, period int) bool {
+	return slices.ContainsFunc(s.ranges[0], func(m *windowed) bool { return m.has(group, period) })
+}
+
+func (s seriesData) size(r, group int) (n int64) {
+	for _, m := range s.ranges[r] {
+		n += m.size(group)
+	}
+	return n
+}
+
+// at returns the value of a period in one of the ranges; nil if there is none.
+func (s seriesData) at(r, group, period int) *float64 {
+	return calculate(&s.Formula, func(m int) (float64, bool) { return s.ranges[r][m].at(group, period) })
+}
+
+// total returns the value of a whole range; nil if there is none.
+func (s seriesData) total(r, group int) *float64 {
+	return calculate(&s.Formula, func(m int) (float64, bool) { return s.ranges[r][m].total(group) })
+}
+
+func (s seriesData) together(groups []trendGroup) seriesData {
+	return seriesData{Series: s.Series, ranges: together(s.ranges, groups), persons: together(s.persons, groups)}
+}
+
+func together(ranges [][]*windowed, groups []trendGroup) [][]*windowed {
+	var one [][]*windowed
+	for _, measures := range ranges {
+		of := make([]*windowed, len(measures))
+		for i, m := range measures {
+			of[i] = m.together(groups)
+		}
+		one = append(one, of)
+	}
+	return one
+}
+
+// calculate returns the value of a formula; nil if there is none.
+func calculate(f *parser.Formula, measure func(m int) (float64, bool)) *float64 {
+	v, ok := evaluate(f, measure)
+	if !ok || math.IsInf(v, 0) || math.IsNaN(v) {
+		return nil
+	}
+	return &v
+}
+
+func evaluate(f *parser.Formula, measure func(m int) (float64, bool)) (v float64, ok bool) {
+	switch f.Op {
+	case parser.OpMeasure:
+		return measure(f.Measure)
+	case parser.OpNumber:
+		return f.Number, true
+	}
+	left, ok := evaluate(f.Left, measure)
+	if !ok {
+		return 0, false
+	}
+	right, ok := evaluate(f.Right, measure)
+	if !ok || right == 0 && f.Op == parser.OpDivide {
+		return 0, false
+	}
+	switch f.Op {
+	case parser.OpAdd:
+		v = left + right
+	case parser.OpSubtract:
+		v = left - right
+	case parser.OpMultiply:
+		v = left * right
+	case parser.OpDivide:
+		v = left / right
+	}
+	return v + 0, true // no negative zero
+}
+
+// trendGroup is a value of the breakdown, with its number of events in all series together.
+type trendGroup struct {
+	index    int // in the cells
+	key      []any
+	size     int64
+	previous int64 // size in the range to compare with
+}
+
+// trendGroups returns the groups of all series, the largest first, and those that are "other". All series show the same
+// groups, so that they can be compared.
+func (x *plan) trendGroups(all []seriesData, groups *scan.Tuples) (listed, rest []trendGroup) {
+	if len(x.Query.By) == 0 {
+		return []trendGroup{{key: []any{}}}, nil
+	}
+	ordered := make([]trendGroup, groups.Len())
+	for g := range ordered {
+		ordered[g] = trendGroup{index: g, key: groups.Values(uint32(g))}
+		for _, s := range all {
+			ordered[g].size += s.size(0, g)
+			if len(s.ranges) > 1 {
+				ordered[g].previous += s.size(1, g)
+			}
+		}
+	}
+	slices.SortFunc(ordered, func(p, q trendGroup) int {
+		return cmp.Or(cmp.Compare(q.size, p.size), cmp.Compare(q.previous, p.previous), value.CompareKeys(p.key, q.key))
+	})
+	listed, rest = result.ListGroups(&x.Guard, ordered, func(g trendGroup) int {
+		fewest := math.MaxInt
+		for _, s := range all {
+			fewest = min(fewest, s.personsIn(0, g.index, wholeRange))
+		}
+		return fewest
+	})
+	result.OrderListed(x.Query, listed, func(g trendGroup) []any { return g.key })
+	return listed, rest
+}
+
+// trendSeries appends one series for each listed group, and one for the rest.
+func (x *plan) trendSeries(a *Result, s seriesData, listed, rest []trendGroup, ranges []measuredRange) {
+	for _, g := range listed {
+		a.Series = append(a.Series, x.oneSeries(s, g, ranges))
+	}
+	if len(rest) == 0 {
+		return
+	}
+	other := x.oneSeries(s.together(rest), trendGroup{key: result.OtherKey(len(x.Query.By))}, ranges)
+	other.Other = true
+	a.Series = append(a.Series, other)
+}
+
+// oneSeries returns the series of a group.
+func (x *plan) oneSeries(s seriesData, g trendGroup, ranges []measuredRange) Series {
+	b := ranges[0].periods
+	out := Series{Measure: s.Label(), Key: g.key, Points: make([]Point, b.Len())}
+	if s.Name == "" {
+		out.Event = s.Measures[0].Of.Label()
+	}
+	begun := b.Len()
+	if !x.Query.Every.IsZero() {
+		begun = x.Begun(b)
+	}
+	for i := range out.Points {
+		out.Points[i].T = x.FormatLocal(b.Starts[i])
+		out.Points[i].InProgress = x.InProgress(b, i)
+		if i < begun || s.has(g.index, i) {
+			out.Points[i].Value = s.at(0, g.index, i)
+		}
+	}
+	if len(ranges) == 1 {
+		x.countPersons(&out, s, g.index, begun, 0)
+		return out
+	}
+	compared := ranges[1].periods
+	for i := range min(b.Len(), compared.Len()) {
+		if compared.Starts[i] < compared.Starts[i+1] {
+			out.Points[i].Previous = s.at(1, g.index, i)
+		}
+	}
+	out.Total, out.PreviousTotal = s.total(0, g.index), s.total(1, g.index)
+	out.Change = result.RelativeChange(out.PreviousTotal, out.Total)
+	x.countPersons(&out, s, g.index, begun, min(b.Len(), compared.Len()))
+	return out
+}

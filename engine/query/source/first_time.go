@@ -1,0 +1,94 @@
+package source
+
+import (
+	"sync"
+
+	"spoor/engine/query/parser"
+	"spoor/engine/query/scan"
+	"spoor/segment"
+)
+
+// keepFirst leaves only the first event that each person ever did in a selection, if it meets FirstWhere.
+func (x *Source) keepFirst(s *Selection, sel *parser.EventSel) error {
+	all := *sel
+	all.First, all.FirstWhere = false, nil
+	text := all.Label()
+	first, known := x.firstRows[text]
+	if !known {
+		rows, err := x.findFirst(s)
+		if err != nil {
+			return err
+		}
+		first = scan.In(rows)
+		if x.firstRows == nil {
+			x.firstRows = map[string]*scan.Filter{}
+		}
+		x.firstRows[text] = first
+	}
+	then, err := x.filter(sel.FirstWhere)
+	if err != nil {
+		return err
+	}
+	for i := range s.Alternatives {
+		s.Alternatives[i].where = scan.And(s.Alternatives[i].where, first, then)
+		x.noteOrderTests(sel.FirstWhere, s.Alternatives[i])
+	}
+	return nil
+}
+
+// findFirst returns the first selected event of each person, if it is where the query looks. Earlier history only
+// costs the stored sets of persons.
+func (x *Source) findFirst(s *Selection) (scan.RowSet, error) {
+	found := scan.RowSet{}
+	if len(x.Days) == 0 {
+		return found, nil
+	}
+	times := x.Reach()
+	times.From = max(times.From, int64(x.Days[0].Number)*segment.MicrosPerDay)
+	seen, err := x.PersonsBefore(s, times.From)
+	if err != nil {
+		return nil, err
+	}
+	days := x.DaysOf(times)
+	ranges, err := x.AlignedRanges(days, s)
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	return found, x.Parallel(ranges, func(_ int, w *scan.Worker) error {
+		own := scan.RowSet{}
+		var keys scan.Keys
+		for d := range days {
+			if err := x.Err(); err != nil {
+				return err
+			}
+			parts, err := x.Parts(&days[d], s, times)
+			if err != nil {
+				return err
+			}
+			if err := w.Keys(days[d].Number, parts, times, true, &keys); err != nil {
+				return err
+			}
+			x.Counters.Rows.Add(int64(len(keys.K)))
+			for i, k := range keys.K {
+				person := segment.KeyPerson(k)
+				if seen.Has(person) {
+					continue
+				}
+				seen.Set(person)
+				// Compaction does not keep the order of different events at the same time, so their names decide.
+				first := i
+				for next := i + 1; next < len(keys.K) && keys.K[next] == k; next++ {
+					if parts[keys.Part[next]].S.Event() < parts[keys.Part[first]].S.Event() {
+						first = next
+					}
+				}
+				own.Add(parts[keys.Part[first]].S, int(keys.Row[first]))
+			}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		found.Merge(own)
+		return nil
+	})
+}
