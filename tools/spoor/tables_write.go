@@ -14,9 +14,9 @@ import (
 
 	"spoor/engine/objstore"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/table"
 	"spoor/server/archive"
 	"spoor/server/archive/parquet"
-	"spoor/tools/internal/render"
 )
 
 // warehouseTable is the definition of a table: the results of one query for each day, for warehouses,
@@ -159,13 +159,13 @@ func (t *warehouseTable) make(ctx context.Context, store objstore.Store, d *arch
 	if err != nil {
 		return false, err
 	}
-	columns, rows, err := render.Rows(answer)
+	columns, rows, err := table.Records(answer)
 	if err != nil {
 		return false, err
 	}
 	var typed []parquet.TableColumn
 	for _, c := range columns {
-		typed = append(typed, parquet.TableColumn{Name: c.Name, Number: c.Number})
+		typed = append(typed, parquet.TableColumn{Name: c.Name, Number: c.IsNumber})
 	}
 	var b bytes.Buffer
 	if err := parquet.WriteTable(&b, typed, slices.Clip(rows)); err != nil {

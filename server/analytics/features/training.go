@@ -17,10 +17,10 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"spoor/engine/query/feature"
+	"spoor/engine/query/table"
 	"spoor/engine/value"
 	"spoor/server/archive/parquet"
 	"spoor/server/core/api"
-	"spoor/server/delivery/export"
 )
 
 // Limits of a training set. Clients send more labels in several requests.
@@ -259,7 +259,7 @@ func (t *TrainingSet) WriteCSV(w io.Writer) error {
 			if _, err := strconv.ParseFloat(cell, 64); err == nil {
 				line = append(line, cell...)
 			} else {
-				line = export.AppendCell(line, []byte(cell))
+				line = table.AppendString(line, []byte(cell))
 			}
 		}
 		_, err := w.Write(append(line, "\r\n"...))

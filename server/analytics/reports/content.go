@@ -12,6 +12,7 @@ import (
 
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/table"
 	"spoor/server/analytics/boards"
 	"spoor/server/analytics/reports/chart"
 )
@@ -38,32 +39,39 @@ type section struct {
 	Detail   string // beside it
 	Change   string // from the previous period
 	Note     string // instead of a result, or below it
-	Table    *table
+	Table    *excerpt
 
 	chart   *chart.Chart
 	Picture []byte // PNG
 }
 
-type table struct {
-	Columns []string // the first one is text, the others are numbers; none: no heading
-	Rows    []row
-	Total   int    // rows, of which some are left out
-	More    string // that there are more rows
-	IsHeat  bool   // the cells have shades
+// excerpt is the first rows of a table. Its first column has names, and the others have numbers.
+type excerpt struct {
+	table.Table
+	Total  int    // rows, of which some are left out
+	More   string // that there are more rows
+	Lines  int    // so many of the first rows have a line in the chart
+	IsHeat bool   // the cells have shades
 	// RepeatsChart is set if the table has the same numbers as the chart.
 	RepeatsChart bool
 }
 
-type row struct {
-	Cells []cell
-	Color string  // of the line in the chart; may be empty
-	Bar   float64 // percent of the width; 0: none
+func newExcerpt(columns ...string) *excerpt {
+	t := &excerpt{}
+	for i, name := range columns {
+		t.Columns = append(t.Columns, table.Column{Name: name, IsNumber: i > 0})
+	}
+	return t
 }
 
-type cell struct {
-	Text  string
-	Shade string // background color; may be empty
-	Light bool   // text on a dark background
+// add adds a row. Its bar shows an amount, which limited makes a share.
+func (t *excerpt) add(amount float64, texts ...string) {
+	row := make([]table.Cell, len(texts))
+	for i := range texts {
+		row[i].Show = texts[i]
+	}
+	row[0].Bar = amount
+	t.Rows = append(t.Rows, row)
 }
 
 // Limits of one report. Gmail cuts off a mail after 102 KB of HTML.

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"html/template"
+	"math"
 	"strings"
 
 	"github.com/mattn/go-runewidth"
@@ -16,7 +17,9 @@ import (
 var mailText string
 
 // The template escapes everything that comes from events.
-var mailTemplate = template.Must(template.New("mail").Parse(mailText))
+var mailTemplate = template.Must(template.New("mail").Funcs(template.FuncMap{
+	"hex": hex, "shade": shade, "percent": func(share float64) float64 { return max(1, math.Round(100*share)) },
+}).Parse(mailText))
 
 type mailPage struct {
 	*content
@@ -190,12 +193,15 @@ func (s *section) text(style textStyle, lang *language) string {
 const maxTextColumn = 28
 
 // text aligns the columns.
-func (t *table) text(limit int) string {
-	rows := [][]string{t.Columns}
-	for _, r := range t.Rows[:min(limit, len(t.Rows))] {
+func (t *excerpt) text(limit int) string {
+	rows := [][]string{nil}
+	for _, c := range t.Columns {
+		rows[0] = append(rows[0], c.Name)
+	}
+	for _, row := range t.Rows[:min(limit, len(t.Rows))] {
 		var cells []string
-		for _, cell := range r.Cells {
-			cells = append(cells, strings.Join(strings.Fields(cell.Text), " "))
+		for _, cell := range row {
+			cells = append(cells, strings.Join(strings.Fields(cell.Show), " "))
 		}
 		rows = append(rows, cells)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/table"
 	"spoor/server/analytics/reports/chart"
 )
 
@@ -87,28 +88,18 @@ func valueOf(v *float64) float64 {
 	return *v
 }
 
-func text(texts ...string) []cell {
-	cells := make([]cell, len(texts))
-	for i := range texts {
-		cells[i].Text = texts[i]
+// limited cuts a table off after the first rows, and scales their bars.
+func (c *composer) limited(t *excerpt) *excerpt {
+	most := 0.0
+	for _, row := range t.Rows {
+		most = max(most, row[0].Bar)
 	}
-	return cells
-}
-
-// limited returns the first rows of a table. The bars show the amounts.
-func (c *composer) limited(columns []string, rows []row, amounts []float64) *table {
-	if len(amounts) > 0 {
-		most := max(0, slices.Max(amounts))
-		for i := range rows {
-			if most > 0 && amounts[i] > 0 {
-				rows[i].Bar = max(1, math.Round(100*amounts[i]/most))
-			}
-		}
+	for _, row := range t.Rows {
+		row[0].Bar /= most
 	}
-	t := &table{Columns: columns, Rows: rows, Total: len(rows)}
-	if len(rows) > maxRows {
-		t.More = c.lang.more(len(rows) - maxRows)
-		t.Rows = rows[:maxRows]
+	if t.Total = len(t.Rows); t.Total > maxRows {
+		t.More = c.lang.more(t.Total - maxRows)
+		t.Rows = t.Rows[:maxRows]
 	}
 	return t
 }
@@ -257,29 +248,28 @@ func (c *composer) trend(result *query.TrendResult) *section {
 		}
 		c.compare(s, valueOf(first.PreviousTotal), valueOf(first.Total), write)
 		if len(first.Points) > 1 && len(first.Points) <= maxRows {
-			s.Table = &table{Columns: []string{"", c.measure(first.Measure), c.lang.previous}, RepeatsChart: true}
+			s.Table = newExcerpt("", c.measure(first.Measure), c.lang.previous)
+			s.Table.RepeatsChart = true
 			for _, p := range first.Points {
-				cells := text(c.dayName(p.T), write(valueOf(p.Value)), write(valueOf(p.Previous)))
-				s.Table.Rows = append(s.Table.Rows, row{Cells: cells})
+				s.Table.add(0, c.dayName(p.T), write(valueOf(p.Value)), write(valueOf(p.Previous)))
 			}
 		}
 		return s
 	}
-	rows := make([]row, len(result.Series))
-	var amounts []float64
+
+	t := newExcerpt("", c.lang.total, c.lang.change)
+	if s.chart != nil {
+		t.Lines = maxLines
+	}
 	for i := range result.Series {
 		series := &result.Series[i]
-		write := c.formatOf(series)
-		rows[i].Cells = text(c.seriesName(series, result.Series), write(valueOf(series.Total)), c.lang.signedShare(series.Change))
-		if s.chart != nil && i < maxLines {
-			rows[i].Color = hex(i)
+		amount := valueOf(series.Total)
+		if s.chart != nil || len(result.By) == 0 {
+			amount = 0 // the chart shows them, or they are of different kinds
 		}
-		amounts = append(amounts, valueOf(series.Total))
+		t.add(amount, c.seriesName(series, result.Series), c.formatOf(series)(valueOf(series.Total)), c.lang.signedShare(series.Change))
 	}
-	if s.chart != nil || len(result.By) == 0 {
-		amounts = nil // the chart shows them, or they are of different kinds
-	}
-	s.Table = c.limited([]string{"", c.lang.total, c.lang.change}, rows, amounts)
+	s.Table = c.limited(t)
 	return s
 }
 
@@ -350,14 +340,12 @@ func (c *composer) funnel(result *query.FunnelResult) *section {
 	if result.Open > 0 {
 		s.Note = fmt.Sprintf(c.lang.open, c.lang.count(result.Open))
 	}
-	var rows []row
-	var amounts []float64
+	t := newExcerpt("", c.lang.users, c.lang.conversion)
 	for i, step := range result.Steps {
 		name := fmt.Sprintf("%d. %s", i+1, c.event(step.Event))
-		rows = append(rows, row{Cells: text(name, c.lang.count(step.Users), c.lang.share(step.Conversion))})
-		amounts = append(amounts, float64(step.Users))
+		t.add(float64(step.Users), name, c.lang.count(step.Users), c.lang.share(step.Conversion))
 	}
-	s.Table = c.limited([]string{"", c.lang.users, c.lang.conversion}, rows, amounts)
+	s.Table = c.limited(t)
 	return s
 }
 
@@ -371,7 +359,8 @@ func (c *composer) retention(result *query.RetentionResult) *section {
 	}
 	cohorts = cohorts[max(0, len(cohorts)-maxCohorts):]
 	const columns = 6
-	t := &table{Columns: []string{c.lang.cohort, c.lang.users}, IsHeat: true}
+	t := newExcerpt(c.lang.cohort, c.lang.users)
+	t.IsHeat = true
 	shown := 0 // columns with a number
 	for shown < min(columns, len(result.Average)) && result.Average[shown] != nil {
 		shown++
@@ -381,15 +370,15 @@ func (c *composer) retention(result *query.RetentionResult) *section {
 		if i < len(result.Columns) {
 			name = result.Columns[i]
 		}
-		t.Columns = append(t.Columns, name)
+		t.Columns = append(t.Columns, table.Column{Name: name, IsNumber: true})
 	}
-	average := row{Cells: text(c.lang.averageOf, "")}
+	average := []table.Cell{{Show: c.lang.averageOf}, {}}
 	for _, share := range result.Average[:shown] {
-		average.Cells = append(average.Cells, c.heat(valueOf(share)))
+		average = append(average, c.heat(valueOf(share)))
 	}
 	t.Rows = append(t.Rows, average)
 	for _, cohort := range cohorts {
-		cells := text(c.dayOnly(cohort.T), c.lang.count(cohort.Size))
+		cells := []table.Cell{{Show: c.dayOnly(cohort.T)}, {Show: c.lang.count(cohort.Size)}}
 		for i := range shown {
 			share := math.NaN()
 			isOpen := cohort.InProgress && i == len(cohort.Retained)-1
@@ -398,7 +387,7 @@ func (c *composer) retention(result *query.RetentionResult) *section {
 			}
 			cells = append(cells, c.heat(share))
 		}
-		t.Rows = append(t.Rows, row{Cells: cells})
+		t.Rows = append(t.Rows, cells)
 	}
 	return &section{Table: t}
 }
@@ -406,17 +395,18 @@ func (c *composer) retention(result *query.RetentionResult) *section {
 func (c *composer) dayOnly(text string) string { return c.lang.day(c.time(text)) }
 
 // heat returns a cell whose color is as strong as the share.
-func (c *composer) heat(share float64) cell {
+func (c *composer) heat(share float64) table.Cell {
 	if math.IsNaN(share) {
-		return cell{}
+		return table.Cell{}
 	}
+	return table.Cell{Show: fmt.Sprintf(c.lang.percent, c.lang.decimals(100*share, 0)), Heat: share}
+}
+
+// shade returns the background of a cell in a heat map.
+func shade(heat float64) string {
 	color := chart.Palette[0]
-	mixed := func(part uint8) int { return int(255 - (0.06+0.9*min(1, share))*float64(255-part)) }
-	return cell{
-		Text:  fmt.Sprintf(c.lang.percent, c.lang.decimals(100*share, 0)),
-		Shade: fmt.Sprintf("#%02x%02x%02x", mixed(color.R), mixed(color.G), mixed(color.B)),
-		Light: share > 0.5,
-	}
+	mixed := func(part uint8) int { return int(255 - (0.06+0.9*min(1, heat))*float64(255-part)) }
+	return fmt.Sprintf("#%02x%02x%02x", mixed(color.R), mixed(color.G), mixed(color.B))
 }
 
 func (c *composer) sessions(result *query.SessionsResult) *section {
@@ -431,22 +421,20 @@ func (c *composer) sessions(result *query.SessionsResult) *section {
 		c.compare(s, float64(earlier.Sessions), float64(result.Sessions), c.lang.number)
 	}
 	if len(result.Groups) > 0 {
-		var rows []row
-		var amounts []float64
+		t := newExcerpt("", c.lang.sessions, c.lang.meanDuration)
 		for _, group := range result.Groups {
 			name := c.key(group.Key, group.Other)
-			rows = append(rows, row{Cells: text(name, c.lang.count(group.Sessions), c.lang.duration(group.MeanDuration))})
-			amounts = append(amounts, float64(group.Sessions))
+			t.add(float64(group.Sessions), name, c.lang.count(group.Sessions), c.lang.duration(group.MeanDuration))
 		}
-		s.Table = c.limited([]string{"", c.lang.sessions, c.lang.meanDuration}, rows, amounts)
+		s.Table = c.limited(t)
 		return s
 	}
-	t := &table{Columns: []string{"", c.lang.total, c.lang.previous}}
+	t := newExcerpt("", c.lang.total, c.lang.previous)
 	add := func(name, now, before string) {
 		if !hasEarlier {
 			before = none
 		}
-		t.Rows = append(t.Rows, row{Cells: text(name, now, before)})
+		t.add(0, name, now, before)
 	}
 	add(c.lang.users, c.lang.count(result.Users), c.lang.count(earlier.Users))
 	add(c.lang.meanDuration, c.lang.duration(result.MeanDuration), c.lang.duration(earlier.MeanDuration))
@@ -462,13 +450,11 @@ func (c *composer) top(result *query.TopResult) *section {
 	if len(result.Values) == 0 {
 		return &section{Note: c.lang.noEvents}
 	}
-	var rows []row
-	var amounts []float64
+	t := newExcerpt("", c.lang.events, c.lang.users)
 	for _, v := range result.Values {
-		rows = append(rows, row{Cells: text(c.key([]any{v.Value}, v.Other), c.lang.count(v.Count), c.lang.count(v.Users))})
-		amounts = append(amounts, float64(v.Count))
+		t.add(float64(v.Count), c.key([]any{v.Value}, v.Other), c.lang.count(v.Count), c.lang.count(v.Users))
 	}
-	return &section{Table: c.limited([]string{"", c.lang.events, c.lang.users}, rows, amounts)}
+	return &section{Table: c.limited(t)}
 }
 
 // users shows how many people there are, not who they are.
@@ -499,8 +485,9 @@ func (c *composer) lifecycle(result *query.LifecycleResult) *section {
 	}
 	s := &section{
 		chart: &chart.Chart{Labels: c.axis(times), Bars: true},
-		Table: &table{Columns: []string{"", c.dayOnly(result.Points[last].T)}},
+		Table: newExcerpt("", c.dayOnly(result.Points[last].T)),
 	}
+	s.Table.Lines = len(parts)
 	for i, part := range parts {
 		line := chart.Line{Color: chart.Palette[i]}
 		for k := range result.Points {
@@ -508,22 +495,20 @@ func (c *composer) lifecycle(result *query.LifecycleResult) *section {
 		}
 		s.chart.Lines = append(s.chart.Lines, line)
 		value := c.lang.number(math.Abs(line.Values[last]))
-		s.Table.Rows = append(s.Table.Rows, row{Color: hex(i), Cells: text(part.name, value)})
+		s.Table.add(0, part.name, value)
 	}
 	return s
 }
 
 func (c *composer) stickiness(result *query.StickinessResult) *section {
-	var rows []row
-	var amounts []float64
+	t := newExcerpt(c.lang.periods, c.lang.users)
 	for _, day := range result.Days {
-		rows = append(rows, row{Cells: text(c.lang.count(day.Periods), c.lang.count(day.Users))})
-		amounts = append(amounts, float64(day.Users))
+		t.add(float64(day.Users), c.lang.count(day.Periods), c.lang.count(day.Users))
 	}
-	if len(rows) == 0 {
+	if len(t.Rows) == 0 {
 		return &section{Note: c.lang.noEvents}
 	}
-	return &section{Table: c.limited([]string{c.lang.periods, c.lang.users}, rows, amounts)}
+	return &section{Table: c.limited(t)}
 }
 
 func (c *composer) histogram(result *query.HistogramResult) *section {
@@ -551,19 +536,17 @@ func (c *composer) attribution(result *query.AttributionResult) *section {
 	if result.Conversions == 0 {
 		return &section{Note: c.lang.noEvents}
 	}
-	var rows []row
-	var amounts []float64
+	t := newExcerpt(c.lang.channel, c.lang.conversions, c.lang.value)
 	for _, touch := range result.Touchpoints {
 		name := c.key([]any{touch.Key}, touch.Other)
 		if touch.Key == nil && !touch.Other {
 			name = c.lang.notSetTouch
 		}
-		rows = append(rows, row{Cells: text(name, c.lang.number(touch.Conversions), c.lang.optional(touch.Value))})
-		amounts = append(amounts, touch.Conversions)
+		t.add(touch.Conversions, name, c.lang.number(touch.Conversions), c.lang.optional(touch.Value))
 	}
 	return &section{
 		Headline: c.lang.count(result.Conversions), Detail: c.lang.inSentence(c.lang.conversions),
-		Table: c.limited([]string{c.lang.channel, c.lang.conversions, c.lang.value}, rows, amounts),
+		Table: c.limited(t),
 	}
 }
 
@@ -571,15 +554,13 @@ func (c *composer) experiment(result *query.ExperimentResult) *section {
 	if len(result.Variants) == 0 {
 		return &section{Note: c.lang.noEvents}
 	}
-	var rows []row
+	t := newExcerpt(c.lang.variant, c.lang.users, c.lang.conversion, c.lang.lift)
 	for i := range result.Variants {
 		v := &result.Variants[i]
 		name := c.key([]any{v.Name}, false)
-		rows = append(rows, row{
-			Cells: text(name, c.lang.count(v.Users), c.lang.optionalShare(v.Rate), c.lang.signedShare(v.Lift)),
-		})
+		t.add(0, name, c.lang.count(v.Users), c.lang.optionalShare(v.Rate), c.lang.signedShare(v.Lift))
 	}
-	return &section{Table: c.limited([]string{c.lang.variant, c.lang.users, c.lang.conversion, c.lang.lift}, rows, nil)}
+	return &section{Table: c.limited(t)}
 }
 
 func (c *composer) paths(result *query.PathsResult) *section {
@@ -593,11 +574,9 @@ func (c *composer) paths(result *query.PathsResult) *section {
 	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
 		return cmp.Or(counts[b]-counts[a], strings.Compare(a, b))
 	})
-	var rows []row
-	var amounts []float64
+	t := newExcerpt("", c.lang.times)
 	for _, name := range names {
-		rows = append(rows, row{Cells: text(name, c.lang.count(counts[name]))})
-		amounts = append(amounts, float64(counts[name]))
+		t.add(float64(counts[name]), name, c.lang.count(counts[name]))
 	}
-	return &section{Table: c.limited([]string{"", c.lang.times}, rows, amounts)}
+	return &section{Table: c.limited(t)}
 }

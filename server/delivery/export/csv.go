@@ -1,12 +1,12 @@
 package export
 
 import (
-	"bytes"
 	"fmt"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"spoor/engine/query/table"
 	"spoor/segment/batch"
 )
 
@@ -51,7 +51,7 @@ func (c *CSV) Head(dst []byte) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = appendCell(dst, []byte(name), true)
+		dst = table.AppendString(dst, []byte(name))
 	}
 	return append(dst, "\r\n"...)
 }
@@ -99,30 +99,7 @@ func appendValueCell(dst []byte, v jsontext.Value) []byte {
 		if err != nil {
 			return dst
 		}
-		return appendCell(dst, text, true)
+		return table.AppendString(dst, text)
 	}
-	return appendCell(dst, v, false)
-}
-
-// AppendCell appends a text as a cell of a CSV file, safe for spreadsheets.
-func AppendCell(dst, text []byte) []byte { return appendCell(dst, text, true) }
-
-// appendCell appends a cell. Texts that a spreadsheet would run as a formula start with an
-// apostrophe, because anybody can send events.
-func appendCell(dst, text []byte, isText bool) []byte {
-	formula := isText && len(text) > 0 && bytes.IndexByte([]byte("=+-@\t\r"), text[0]) >= 0
-	if !formula && !bytes.ContainsAny(text, ",\"\r\n") {
-		return append(dst, text...)
-	}
-	dst = append(dst, '"')
-	if formula {
-		dst = append(dst, '\'')
-	}
-	for _, b := range text {
-		if b == '"' {
-			dst = append(dst, '"')
-		}
-		dst = append(dst, b)
-	}
-	return append(dst, '"')
+	return table.AppendJSON(dst, v)
 }

@@ -16,8 +16,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"spoor/engine/query/table"
 	"spoor/server/core/api"
-	"spoor/server/delivery/export"
 	"spoor/server/ingestion/importer"
 )
 
@@ -206,7 +206,7 @@ func (a *API) WriteRejects(id string, out *bytes.Buffer) error {
 		}
 		var text []byte
 		for _, cell := range cells {
-			text = append(export.AppendCell(text, []byte(cell)), ',')
+			text = append(table.AppendString(text, []byte(cell)), ',')
 		}
 		rows = append(rows, row{files[reject.File], reject.Line, text[:len(text)-1]})
 	}

@@ -1,13 +1,10 @@
 package render
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/mattn/go-runewidth"
 )
-
-var errNotObject = errors.New("not a JSON object")
 
 // Caret returns a line of a query with a caret under the column. Line and column (in characters)
 // start at 1. It returns "" for an invalid position.
@@ -32,7 +29,7 @@ func Caret(text string, line, column int) string {
 		if r == '\t' {
 			return r
 		}
-		return []rune(printable(string(r)))[0]
+		return []rune(Printable(string(r)))[0]
 	}, string(source))
 	return "  " + shown + "\n  " + pad.String() + "^"
 }

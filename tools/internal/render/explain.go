@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"spoor/engine/query/table"
 )
 
 // explanation describes how a query was executed.
@@ -46,17 +48,17 @@ func writeExplanation(out io.Writer, answer []byte) error {
 	}
 	var b strings.Builder
 	for line := range strings.Lines(e.Query) {
-		b.WriteString(printable(strings.TrimRight(line, "\r\n")) + "\n")
+		b.WriteString(Printable(strings.TrimRight(line, "\r\n")) + "\n")
 	}
-	fmt.Fprintf(&b, "\n%s, %s ms\n", printable(e.Of), decimals(e.ElapsedMS))
+	fmt.Fprintf(&b, "\n%s, %s ms\n", Printable(e.Of), table.Decimals(e.ElapsedMS))
 	if e.Strategy != "" {
-		fmt.Fprintf(&b, "├─ %s\n", printable(e.Strategy))
+		fmt.Fprintf(&b, "├─ %s\n", Printable(e.Strategy))
 	}
 	b.WriteString("├─ stages\n")
 	for i, s := range e.Stages {
-		fmt.Fprintf(&b, "│  %s %s ms  %s", branch(i, len(e.Stages)), pad(decimals(s.MS), 8), printable(s.Name))
+		fmt.Fprintf(&b, "│  %s %s ms  %s", branch(i, len(e.Stages)), pad(table.Decimals(s.MS), 8), Printable(s.Name))
 		if s.Workers > 0 {
-			fmt.Fprintf(&b, ", %s rows on %d workers", thousands(s.Rows), s.Workers)
+			fmt.Fprintf(&b, ", %s rows on %d workers", Count(s.Rows), s.Workers)
 		}
 		b.WriteByte('\n')
 	}
@@ -70,19 +72,19 @@ func writeExplanation(out io.Writer, answer []byte) error {
 		{"blocks", e.Blocks},
 		{"rows", e.Rows},
 	} {
-		fmt.Fprintf(&b, "├─ %s: %s of %s used\n", l.name, thousands(l.Read), thousands(l.Total))
+		fmt.Fprintf(&b, "├─ %s: %s of %s used\n", l.name, Count(l.Read), Count(l.Total))
 		for i, p := range l.Pruned {
-			fmt.Fprintf(&b, "│  %s %s skipped: %s\n", branch(i, len(l.Pruned)), thousands(p.Count),
-				printable(p.Reason))
+			fmt.Fprintf(&b, "│  %s %s skipped: %s\n", branch(i, len(l.Pruned)), Count(p.Count),
+				Printable(p.Reason))
 		}
 	}
 	if e.RowsKept > 0 {
-		fmt.Fprintf(&b, "├─ cache: values of %s rows, from earlier queries\n", thousands(e.RowsKept))
+		fmt.Fprintf(&b, "├─ cache: values of %s rows, from earlier queries\n", Count(e.RowsKept))
 	}
 	if e.Cached {
 		b.WriteString("├─ cache: the whole result; without --explain, nothing of this is done\n")
 	}
-	fmt.Fprintf(&b, "└─ read: %s rows decoded, %s bytes\n", thousands(e.RowsScanned), thousands(e.BytesRead))
+	fmt.Fprintf(&b, "└─ read: %s rows decoded, %s bytes\n", Count(e.RowsScanned), Count(e.BytesRead))
 	_, err := io.WriteString(out, b.String())
 	return err
 }

@@ -1,5 +1,5 @@
 // Package render prints query results: as tables with bars for people, as JSON or CSV for programs.
-// It knows the format of each kind of result; unknown kinds are printed as plain tables.
+// Package table lays them out.
 package render
 
 import (
@@ -8,7 +8,7 @@ import (
 	"io"
 	"time"
 
-	"spoor/engine/query/parser"
+	"spoor/engine/query/table"
 )
 
 // Format is an output format.
@@ -32,10 +32,10 @@ const defaultWidth = 100
 
 // envelope holds the fields that every result has.
 type envelope struct {
-	Kind     string    `json:"kind"`
-	Query    resolved  `json:"query"`
-	Warnings []warning `json:"warnings"`
-	Next     string    `json:"next"`
+	Kind     string      `json:"kind"`
+	Query    table.Query `json:"query"`
+	Warnings []warning   `json:"warnings"`
+	Next     string      `json:"next"`
 	Stats    *struct {
 		ElapsedMS   float64 `json:"elapsed_ms"`
 		RowsScanned int64   `json:"rows_scanned"`
@@ -73,23 +73,6 @@ func (w *warning) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// pictures convert each kind of result to tables.
-var pictures = map[string]func(answer []byte) ([]sheet, error){
-	"funnel":      funnelSheets,
-	"trend":       trendSheets,
-	"retention":   retentionSheets,
-	"sessions":    sessionsSheets,
-	"paths":       pathsSheets,
-	"attribution": attributionSheets,
-	"experiment":  experimentSheets,
-	"top":         topSheets,
-	"histogram":   histogramSheets,
-	"lifecycle":   lifecycleSheets,
-	"stickiness":  stickinessSheets,
-	"events":      eventsSheets,
-	"sql":         sqlSheets,
-}
-
 // Answer prints a result to out, and warnings and the next cursor to notes.
 func Answer(out, notes io.Writer, answer json.RawMessage, o Options) error {
 	if o.Width <= 0 {
@@ -101,7 +84,7 @@ func Answer(out, notes io.Writer, answer json.RawMessage, o Options) error {
 	}
 	if o.Format != JSON {
 		for _, w := range e.Warnings {
-			if _, err := fmt.Fprintf(notes, "warning: %s\n", printable(string(w))); err != nil {
+			if _, err := fmt.Fprintf(notes, "warning: %s\n", Printable(string(w))); err != nil {
 				return err
 			}
 		}
@@ -117,21 +100,18 @@ func Answer(out, notes io.Writer, answer json.RawMessage, o Options) error {
 	if e.Kind == "explain" && o.Format == Table {
 		return writeExplanation(out, answer)
 	}
-	picture, ok := pictures[e.Kind]
-	if !ok {
-		picture = plainSheets
+	audience := table.People
+	if o.Format == CSV {
+		audience = table.Programs
 	}
-	sheets, err := picture(answer)
+	tables, err := table.Of(answer, audience)
 	if err != nil {
-		return fmt.Errorf("read result of kind %q: %w", e.Kind, err)
+		return err
 	}
 	if o.Format == CSV {
-		err = writeCSV(out, sheets)
-	} else {
-		err = writeTables(out, sheets, o)
-		if err == nil {
-			err = e.footer(out)
-		}
+		_, err = out.Write(table.AppendCSV(nil, tables))
+	} else if err = writeTables(out, tables, o); err == nil {
+		err = e.footer(out)
 	}
 	if hint := e.rangeHint(); err == nil && hint != "" {
 		_, err = fmt.Fprintln(notes, hint)
@@ -140,18 +120,6 @@ func Answer(out, notes io.Writer, answer json.RawMessage, o Options) error {
 		_, err = fmt.Fprintf(notes, "more results available; add to the query: after %q\n", e.Next)
 	}
 	return err
-}
-
-// resolved is the query of a result, with all defaults filled in. It is empty for SQL, and if a newer server wrote what this
-// version cannot parse.
-type resolved struct{ parser.Query }
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (r *resolved) UnmarshalText(text []byte) error {
-	if q, err := parser.Parse(string(text)); err == nil {
-		r.Query = *q
-	}
-	return nil
 }
 
 // rangeHint returns a suggestion if all events are older than the time range of the query, as after an
@@ -175,7 +143,7 @@ func (e *envelope) footer(out io.Writer) error {
 	if e.Stats == nil {
 		return nil
 	}
-	line := fmt.Sprintf("%s ms", decimals(e.Stats.ElapsedMS))
+	line := fmt.Sprintf("%s ms", table.Decimals(e.Stats.ElapsedMS))
 	if e.Stats.Engine != "" {
 		line += " on " + e.Stats.Engine
 	}
@@ -183,13 +151,13 @@ func (e *envelope) footer(out io.Writer) error {
 		line += " (" + e.Stats.EngineNote + ")"
 	}
 	if e.Stats.RowsScanned > 0 {
-		line += fmt.Sprintf(", %s rows", thousands(e.Stats.RowsScanned))
+		line += fmt.Sprintf(", %s rows", Count(e.Stats.RowsScanned))
 	}
 	if e.AsOf != nil && e.AsOf.DataThrough != "" {
-		line += ", data through " + moment(e.AsOf.DataThrough)
+		line += ", data through " + table.Moment(e.AsOf.DataThrough)
 	}
 	if e.AsOf != nil && e.AsOf.FutureEvents > 0 {
-		line += fmt.Sprintf(", %s events are dated in the future", thousands(e.AsOf.FutureEvents))
+		line += fmt.Sprintf(", %s events are dated in the future", Count(e.AsOf.FutureEvents))
 	}
 	_, err := fmt.Fprintf(out, "\n%s\n", line)
 	return err

@@ -3,6 +3,7 @@ package render
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
@@ -27,24 +28,6 @@ func TestAnswersLookAsTheFilesShow(t *testing.T) {
 	})
 }
 
-func TestNumbersReadWell(t *testing.T) {
-	for n, want := range map[int64]string{0: "0", 7: "7", 999: "999", 1000: "1,000", -1234567: "-1,234,567", 100000: "100,000"} {
-		require.Equal(t, want, thousands(n))
-	}
-	for v, want := range map[float64]string{0: "0", 0.5: "0.5", 0.12345: "0.1235", 12.5: "12.5", 1234.567: "1,234.57", 3: "3", -2.5: "-2.5", 1e20: "1e+20", 0.00001: "1e-05"} {
-		require.Equal(t, want, decimals(v))
-	}
-	for seconds, want := range map[float64]string{0.25: "250 ms", 12.34: "12.3 s", 90: "1 m 30 s", 3700: "1 h 01 m", 200000: "2 d 07 h"} {
-		require.Equal(t, want, duration(seconds))
-	}
-	for at, want := range map[string]string{
-		"2026-05-01T00:00:00Z": "2026-05-01", "2026-05-01T10:30:00Z": "2026-05-01 10:30",
-		"2026-05-01T10:30:05.25Z": "2026-05-01 10:30:05.25", "2026-05-01T00:00:00+02:00": "2026-05-01", "soon": "soon",
-	} {
-		require.Equal(t, want, moment(at))
-	}
-}
-
 func TestABarGrowsWithItsShareAndFillsItsWidth(t *testing.T) {
 	require.Empty(t, bar(0, 10))
 	require.Empty(t, bar(-1, 10))
@@ -61,12 +44,6 @@ func TestABarGrowsWithItsShareAndFillsItsWidth(t *testing.T) {
 	for i := 1; i <= 80; i++ {
 		require.Equal(t, i, eighths(bar(float64(i)/80, 10)))
 	}
-}
-
-func TestASparklineThinsWhatIsTooWide(t *testing.T) {
-	require.Equal(t, "▁▅█", sparkline([]float64{0, 5, 9.9}, 10))
-	require.Equal(t, "▁▁", sparkline([]float64{0, 0}, 10))
-	require.Equal(t, "██", sparkline([]float64{1, 1, 1, 1}, 2))
 }
 
 func TestTheCaretStandsUnderTheCharacter(t *testing.T) {
@@ -89,7 +66,7 @@ func TestNothingFromAnEventReachesTheTerminalAsACommand(t *testing.T) {
 }
 
 func FuzzNoAnswerBreaksAPicture(f *testing.F) {
-	for kind := range pictures {
+	for _, kind := range strings.Fields("funnel trend retention sessions paths attribution experiment top histogram lifecycle stickiness events sql") {
 		f.Add([]byte(`{"kind":"` + kind + `","steps":[],"groups":[{"key":[1]}],"points":[{"t":"x"}],"series":[{}],"cohorts":[{"retained":[1]}],"values":[{}],"events":[{}]}`))
 	}
 	f.Add([]byte(`{"kind":"x","a":[1,{"b":2},[3]],"c":{"d":1}}`))
@@ -99,18 +76,4 @@ func FuzzNoAnswerBreaksAPicture(f *testing.F) {
 			_ = Answer(&out, &out, answer, Options{Format: format, Color: true})
 		}
 	})
-}
-
-func TestRowsSayWhichColumnsAreNumbers(t *testing.T) {
-	columns, rows, err := Rows([]byte(`{"kind":"trend","by":["plan"],"series":[{"measure":"users","event":"any","key":["=pro"],"points":[{"t":"2026-05-01T00:00:00Z","value":12}]}]}`))
-	require.NoError(t, err)
-	require.Equal(t, []Column{{Name: "t"}, {Name: "measure"}, {Name: "event"}, {Name: "plan"}, {Name: "value", Number: true}}, columns)
-	require.Equal(t, [][]string{{"2026-05-01T00:00:00Z", "users", "any", "=pro", "12"}}, rows)
-	columns, rows, err = Rows([]byte(`{"kind":"funnel","steps":[{"event":"a","users":2,"conversion":1,"step_conversion":1,"median_seconds":null}]}`))
-	require.NoError(t, err)
-	require.Equal(t, "step event users", columns[1].Name+" "+columns[2].Name+" "+columns[3].Name)
-	require.True(t, columns[1].Number && !columns[2].Number && columns[6].Number)
-	require.Equal(t, []string{"", "1", "a", "2", "1", "1", ""}, rows[0])
-	_, _, err = Rows([]byte("nonsense"))
-	require.Error(t, err)
 }

@@ -1,4 +1,4 @@
-package render
+package table
 
 import "encoding/json"
 
@@ -25,11 +25,11 @@ type goalFigures struct {
 	MustNot string `json:"must_not"`
 }
 
-// experimentSheets shows a table of the variants for each goal. CSV has the fields of the result.
-func experimentSheets(answer []byte) ([]sheet, error) {
+// experimentTables shows a table of the variants for each goal. CSV has the fields of the result.
+func experimentTables(answer []byte) ([]Table, error) {
 	var e struct {
 		goalFigures
-		Query      resolved      `json:"query"`
+		Query      Query         `json:"query"`
 		Goals      []goalFigures `json:"goals"`
 		Guardrails []goalFigures `json:"guardrails"`
 		SRM        number        `json:"srm_p_value"`
@@ -38,35 +38,35 @@ func experimentSheets(answer []byte) ([]sheet, error) {
 	if err := json.Unmarshal(answer, &e); err != nil {
 		return nil, err
 	}
-	sheets, err := plainSheets(answer)
+	tables, err := plainTables(answer)
 	if err != nil {
 		return nil, err
 	}
-	for i := range sheets {
-		onlyIn(CSV, sheets[i].columns)
+	for i := range tables {
+		onlyFor(Programs, tables[i].Columns)
 	}
 	goals := e.Goals
 	if len(goals) == 0 {
 		goals = []goalFigures{e.goalFigures}
 	}
 	for i := range goals {
-		sheets = append(sheets, goals[i].sheet())
+		tables = append(tables, goals[i].table())
 	}
 	for i := range e.Guardrails {
-		sheets = append(sheets, e.Guardrails[i].sheet())
+		tables = append(tables, e.Guardrails[i].table())
 	}
 	distribution := "p-value of an even distribution"
 	if e.Query.Experiment != nil && len(e.Query.Experiment.Split) > 0 {
 		distribution = "p-value of the distribution in `split`"
 	}
-	checks := sheet{columns: onlyIn(Table, append(left("check"), right("result")...))}
-	checks.rows = append(checks.rows,
-		[]cell{shown("users who saw several variants, left out"), e.Multiple.cell()},
-		[]cell{shown(distribution), e.SRM.cell()})
-	return append(sheets, checks), nil
+	checks := Table{Columns: onlyFor(People, append(left("check"), right("result")...))}
+	checks.Rows = append(checks.Rows,
+		[]Cell{shown("users who saw several variants, left out"), e.Multiple.cell()},
+		[]Cell{shown(distribution), e.SRM.cell()})
+	return append(tables, checks), nil
 }
 
-func (g *goalFigures) sheet() sheet {
+func (g *goalFigures) table() Table {
 	hasValue, hasAdjusted := false, false
 	for i := range g.Variants {
 		hasValue = hasValue || g.Variants[i].ValuePerUser != nil
@@ -76,34 +76,34 @@ func (g *goalFigures) sheet() sheet {
 	if g.MustNot != "" {
 		title = "guardrail: " + g.Goal + ", must not " + g.MustNot
 	}
-	s := sheet{title: title, columns: append(left("variant"), right("users")...)}
+	s := Table{Title: title, Columns: append(left("variant"), right("users")...)}
 	if g.Cap != nil {
-		s.title += " = " + g.Cap.cell().show
+		s.Title += " = " + g.Cap.cell().Show
 	}
 	if !hasValue {
-		s.columns = append(s.columns, right("converted")...)
+		s.Columns = append(s.Columns, right("converted")...)
 	}
-	s.columns = append(s.columns, right("rate")...)
+	s.Columns = append(s.Columns, right("rate")...)
 	if hasValue {
-		s.columns = append(s.columns, right("per user")...)
+		s.Columns = append(s.Columns, right("per user")...)
 	}
-	s.columns = append(s.columns, right("lift", "95 % interval", "p-value")...)
+	s.Columns = append(s.Columns, right("lift", "95 % interval", "p-value")...)
 	if hasAdjusted {
-		s.columns = append(s.columns, right("adjusted")...)
+		s.Columns = append(s.Columns, right("adjusted")...)
 	}
 	if g.MustNot != "" {
-		s.columns = append(s.columns, left("")...)
+		s.Columns = append(s.Columns, left("")...)
 	} else {
-		s.columns = append(s.columns, right("to win")...)
+		s.Columns = append(s.Columns, right("to win")...)
 	}
-	s.columns = onlyIn(Table, s.columns)
+	s.Columns = onlyFor(People, s.Columns)
 	for i := range g.Variants {
 		v := &g.Variants[i]
 		name := v.Name.cell()
-		if v.Control && name.show != "control" {
-			name.show += " (control)"
+		if v.Control && name.Show != "control" {
+			name.Show += " (control)"
 		}
-		row := []cell{name, v.Users.cell()}
+		row := []Cell{name, v.Users.cell()}
 		if !hasValue {
 			row = append(row, v.Converted.cell())
 		}
@@ -119,7 +119,7 @@ func (g *goalFigures) sheet() sheet {
 		optional(v.ValuePerUser, hasValue)
 		interval := shown("–")
 		if v.LiftCI[0] != "" {
-			interval = shown(v.LiftCI[0].percent().show + " to " + v.LiftCI[1].percent().show)
+			interval = shown(v.LiftCI[0].percent().Show + " to " + v.LiftCI[1].percent().Show)
 		}
 		row = append(row, v.Lift.percent(), interval, v.PValue.cell())
 		optional(v.Adjusted, hasAdjusted)
@@ -130,7 +130,7 @@ func (g *goalFigures) sheet() sheet {
 				last = shown("")
 			}
 		}
-		s.rows = append(s.rows, append(row, last))
+		s.Rows = append(s.Rows, append(row, last))
 	}
 	return s
 }

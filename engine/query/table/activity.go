@@ -1,4 +1,4 @@
-package render
+package table
 
 import (
 	"encoding/json"
@@ -8,23 +8,23 @@ import (
 )
 
 // withFacts adds the plain tables of a result for programs to the picture for people.
-func withFacts(picture sheet, answer []byte) ([]sheet, error) {
-	plain, err := plainSheets(answer)
+func withFacts(picture Table, answer []byte) ([]Table, error) {
+	plain, err := plainTables(answer)
 	if err != nil {
 		return nil, err
 	}
-	sheets := []sheet{picture}
+	tables := []Table{picture}
 	for _, s := range plain {
-		if len(s.columns) > 0 && s.columns[0].only != Table {
-			s.columns = onlyIn(CSV, s.columns)
-			sheets = append(sheets, s)
+		if len(s.Columns) > 0 && s.Columns[0].Only != People {
+			s.Columns = onlyFor(Programs, s.Columns)
+			tables = append(tables, s)
 		}
 	}
-	return sheets, nil
+	return tables, nil
 }
 
-// lifecycleSheets shows how many people are new, come back or leave in each period.
-func lifecycleSheets(answer []byte) ([]sheet, error) {
+// lifecycleTables shows how many people are new, come back or leave in each period.
+func lifecycleTables(answer []byte) ([]Table, error) {
 	var l struct {
 		Points []lifecyclePoint `json:"points"`
 		By     []string         `json:"by"`
@@ -37,20 +37,20 @@ func lifecycleSheets(answer []byte) ([]sheet, error) {
 		return nil, err
 	}
 	columns := append(left("t"), right("new", "returning", "resurrecting", "dormant")...)
-	all := sheet{columns: onlyIn(Table, slices.Clone(columns))}
+	all := Table{Columns: onlyFor(People, slices.Clone(columns))}
 	for _, p := range l.Points {
-		all.rows = append(all.rows, p.cells())
+		all.Rows = append(all.Rows, p.cells())
 	}
 	if len(l.Groups) == 0 {
 		return withFacts(all, answer)
 	}
-	groups := sheet{columns: append(left(l.By...), columns...)}
+	groups := Table{Columns: append(left(l.By...), columns...)}
 	for i := range l.Groups {
 		for _, p := range l.Groups[i].Points {
-			groups.rows = append(groups.rows, append(l.Groups[i].cells(len(l.By)), p.cells()...))
+			groups.Rows = append(groups.Rows, append(l.Groups[i].cells(len(l.By)), p.cells()...))
 		}
 	}
-	return []sheet{all, groups}, nil
+	return []Table{all, groups}, nil
 }
 
 type lifecyclePoint struct {
@@ -61,12 +61,12 @@ type lifecyclePoint struct {
 	Dormant      number `json:"dormant"`
 }
 
-func (p *lifecyclePoint) cells() []cell {
-	return []cell{p.startCell(), p.New.cell(), p.Returning.cell(), p.Resurrecting.cell(), p.Dormant.cell()}
+func (p *lifecyclePoint) cells() []Cell {
+	return []Cell{p.startCell(), p.New.cell(), p.Returning.cell(), p.Resurrecting.cell(), p.Dormant.cell()}
 }
 
-// stickinessSheets shows in how many periods people were active.
-func stickinessSheets(answer []byte) ([]sheet, error) {
+// stickinessTables shows in how many periods people were active.
+func stickinessTables(answer []byte) ([]Table, error) {
 	var a struct {
 		Every      string          `json:"every"`
 		Days       []stickinessDay `json:"days"`
@@ -82,23 +82,23 @@ func stickinessSheets(answer []byte) ([]sheet, error) {
 	}
 	heading := "periods"
 	if a.Every != "" && !strings.ContainsAny(a.Every, "0123456789") {
-		heading = "active " + printable(a.Every) + "s"
+		heading = "active " + Printable(a.Every) + "s"
 	}
-	s := sheet{columns: onlyIn(Table, append(right(heading, "users", "share"), left("")...)), rows: stickinessRows(a.Days)}
+	s := Table{Columns: onlyFor(People, append(right(heading, "users", "share"), left("")...)), Rows: stickinessRows(a.Days)}
 	if a.InProgress {
-		s.title = "The last period is in progress"
+		s.Title = "The last period is in progress"
 	}
 	if len(a.Groups) == 0 {
 		return withFacts(s, answer)
 	}
-	groups := sheet{columns: slices.Concat(left(a.By...), onlyIn(CSV, right("periods")), onlyIn(Table, right(heading)),
-		right("users"), onlyIn(Table, append(right("share"), left("")...)))}
+	groups := Table{Columns: slices.Concat(left(a.By...), onlyFor(Programs, right("periods")), onlyFor(People, right(heading)),
+		right("users"), onlyFor(People, append(right("share"), left("")...)))}
 	for i := range a.Groups {
 		for _, row := range stickinessRows(a.Groups[i].Days) {
-			groups.rows = append(groups.rows, slices.Concat(a.Groups[i].cells(len(a.By)), row[:1], row))
+			groups.Rows = append(groups.Rows, slices.Concat(a.Groups[i].cells(len(a.By)), row[:1], row))
 		}
 	}
-	return []sheet{s, groups}, nil
+	return []Table{s, groups}, nil
 }
 
 type stickinessDay struct {
@@ -107,24 +107,24 @@ type stickinessDay struct {
 }
 
 // stickinessRows returns the number of periods, the people, their share and a bar.
-func stickinessRows(days []stickinessDay) [][]cell {
+func stickinessRows(days []stickinessDay) [][]Cell {
 	all, most := 0.0, 0.0
 	for _, d := range days {
 		all += d.Users.value()
 		most = max(most, d.Users.value())
 	}
-	var rows [][]cell
+	var rows [][]Cell
 	for _, d := range days {
 		users := d.Users.value()
-		rows = append(rows, []cell{
-			d.Periods.cell(), d.Users.cell(), shown(percent(users / max(all, 1))), shown(bar(users/max(most, 1), barCells)),
+		rows = append(rows, []Cell{
+			d.Periods.cell(), d.Users.cell(), shown(percent(users / max(all, 1))), barCell(users/max(most, 1), barCells),
 		})
 	}
 	return rows
 }
 
-// histogramSheets shows a bar for each bucket.
-func histogramSheets(answer []byte) ([]sheet, error) {
+// histogramTables shows a bar for each bucket.
+func histogramTables(answer []byte) ([]Table, error) {
 	var h struct {
 		Value   string `json:"value"`
 		Count   number `json:"count"`
@@ -147,17 +147,17 @@ func histogramSheets(answer []byte) ([]sheet, error) {
 	for _, b := range h.Buckets {
 		most = max(most, b.Count.value())
 	}
-	s := sheet{columns: onlyIn(Table, append(append(left(printable(h.Value)), right("count", "share")...), left("")...))}
+	s := Table{Columns: onlyFor(People, append(append(left(Printable(h.Value)), right("count", "share")...), left("")...))}
 	if h.Mean != "" {
-		s.title = fmt.Sprintf("%s values from %s to %s: mean %s, median %s, 90th percentile %s",
-			h.Count.cell().show, h.Min.cell().show, h.Max.cell().show, h.Mean.cell().show, h.Median.cell().show,
-			h.P90.cell().show)
+		s.Title = fmt.Sprintf("%s values from %s to %s: mean %s, median %s, 90th percentile %s",
+			h.Count.cell().Show, h.Min.cell().Show, h.Max.cell().Show, h.Mean.cell().Show, h.Median.cell().Show,
+			h.P90.cell().Show)
 	}
 	whole := h.Value == "count per user"
 	for _, b := range h.Buckets {
-		s.rows = append(s.rows, []cell{
+		s.Rows = append(s.Rows, []Cell{
 			shown(bucketName(b.From, b.To, whole)), b.Count.cell(), b.Share.percent(),
-			shown(bar(b.Count.value()/most, barCells)),
+			barCell(b.Count.value()/most, barCells),
 		})
 	}
 	return withFacts(s, answer)
@@ -168,19 +168,19 @@ func histogramSheets(answer []byte) ([]sheet, error) {
 func bucketName(from, to number, whole bool) string {
 	switch {
 	case from == "":
-		return "less than " + to.cell().show
+		return "less than " + to.cell().Show
 	case to == "":
-		return from.cell().show + " or more"
+		return from.cell().Show + " or more"
 	case !whole:
-		return from.cell().show + " to " + to.cell().show
+		return from.cell().Show + " to " + to.cell().Show
 	case to.value()-from.value() <= 1:
-		return from.cell().show
+		return from.cell().Show
 	}
-	return from.cell().show + " to " + thousands(int64(to.value())-1)
+	return from.cell().Show + " to " + Count(int64(to.value())-1)
 }
 
-// attributionSheets shows the conversions of each channel.
-func attributionSheets(answer []byte) ([]sheet, error) {
+// attributionTables shows the conversions of each channel.
+func attributionTables(answer []byte) ([]Table, error) {
 	var a struct {
 		Conversions number `json:"conversions"`
 		Value       number `json:"value"`
@@ -199,19 +199,19 @@ func attributionSheets(answer []byte) ([]sheet, error) {
 		return nil, err
 	}
 	names := []string{"conversions", "share"}
-	title := a.Conversions.cell().show + " conversions"
+	title := a.Conversions.cell().Show + " conversions"
 	if a.Value != "" {
 		names = append(names, "value")
-		title += ", value " + a.Value.cell().show
+		title += ", value " + a.Value.cell().Show
 	}
 	if a.Cost != "" {
 		names = append(names, "cost", "per conversion")
-		title += ", cost " + a.Cost.cell().show
+		title += ", cost " + a.Cost.cell().Show
 		if a.Value != "" {
 			names = append(names, "return")
 		}
 	}
-	s := sheet{title: title, columns: onlyIn(Table, append(append(left("key"), right(names...)...), left("")...))}
+	s := Table{Title: title, Columns: onlyFor(People, append(append(left("key"), right(names...)...), left("")...))}
 	most := 0.0 // conversions of a channel
 	for _, t := range a.Touchpoints {
 		most = max(most, t.Conversions.value())
@@ -221,7 +221,7 @@ func attributionSheets(answer []byte) ([]sheet, error) {
 		if t.Other {
 			key = shown("(other)")
 		}
-		row := []cell{key, t.Conversions.cell(), shown(percent(t.Conversions.value() / max(a.Conversions.value(), 1)))}
+		row := []Cell{key, t.Conversions.cell(), shown(percent(t.Conversions.value() / max(a.Conversions.value(), 1)))}
 		if a.Value != "" {
 			row = append(row, t.Value.cell())
 		}
@@ -231,7 +231,7 @@ func attributionSheets(answer []byte) ([]sheet, error) {
 				row = append(row, t.Return.cell())
 			}
 		}
-		s.rows = append(s.rows, append(row, shown(bar(t.Conversions.value()/max(most, 1e-9), barCells))))
+		s.Rows = append(s.Rows, append(row, barCell(t.Conversions.value()/max(most, 1e-9), barCells)))
 	}
 	return withFacts(s, answer)
 }

@@ -1,4 +1,4 @@
-package render
+package table
 
 import (
 	"encoding/json"
@@ -27,7 +27,7 @@ type retentionAnswer struct {
 // column returns the heading of a column.
 func (r *retentionAnswer) column(k int) string {
 	if k < len(r.Columns) {
-		return printable(r.Columns[k])
+		return Printable(r.Columns[k])
 	}
 	return strconv.Itoa(k)
 }
@@ -44,9 +44,9 @@ type retentionCohort struct {
 // maxPeriods is the number of periods in a table; CSV has all.
 const maxPeriods = 14
 
-// retentionSheets shows a heat map with a line per cohort and a column per period, and the average of each group
+// retentionTables shows a heat map with a line per cohort and a column per period, and the average of each group
 // of a breakdown.
-func retentionSheets(answer []byte) ([]sheet, error) {
+func retentionTables(answer []byte) ([]Table, error) {
 	var r retentionAnswer
 	if err := json.Unmarshal(answer, &r); err != nil {
 		return nil, err
@@ -56,34 +56,34 @@ func retentionSheets(answer []byte) ([]sheet, error) {
 		keys = max(keys, len(r.Groups[i].Key))
 	}
 	fields := fieldNames(r.By, keys)
-	facts := sheet{columns: onlyIn(CSV, append(append(left(fields...), left("t")...),
+	facts := Table{Columns: onlyFor(Programs, append(append(left(fields...), left("t")...),
 		right("size", "period", "retained")...))}
 	hasValues := slices.ContainsFunc(r.Cohorts, func(c retentionCohort) bool { return c.Values != nil })
 	if hasValues {
-		facts.columns = append(facts.columns, onlyIn(CSV, right("value"))...)
+		facts.Columns = append(facts.Columns, onlyFor(Programs, right("value"))...)
 	}
-	sheets := []sheet{r.picture(withoutEmptyStart(r.Cohorts))}
+	tables := []Table{r.picture(withoutEmptyStart(r.Cohorts))}
 	if r.Previous != nil {
-		sheets = append(sheets, r.compared())
+		tables = append(tables, r.compared())
 	}
 	if hasValues {
-		sheets = append(sheets, r.values())
+		tables = append(tables, r.values())
 	}
 	if len(r.Groups) == 0 {
-		facts.rows = r.facts(nil, nil, r.Cohorts)
+		facts.Rows = r.facts(nil, nil, r.Cohorts)
 	}
 	if len(r.Groups) > 0 {
-		sheets = append(sheets, r.byGroup(fields))
+		tables = append(tables, r.byGroup(fields))
 	}
 	for i := range r.Groups {
 		g := &r.Groups[i]
-		facts.rows = r.facts(facts.rows, g.cells(keys), g.Cohorts)
+		facts.Rows = r.facts(facts.Rows, g.cells(keys), g.Cohorts)
 	}
-	return append(sheets, facts), nil
+	return append(tables, facts), nil
 }
 
 // byGroup shows the average of each group.
-func (r *retentionAnswer) byGroup(fields []string) sheet {
+func (r *retentionAnswer) byGroup(fields []string) Table {
 	columns := 0
 	for _, c := range r.Cohorts {
 		columns = max(columns, min(len(c.Retained), maxPeriods))
@@ -92,9 +92,9 @@ func (r *retentionAnswer) byGroup(fields []string) sheet {
 	for k := range columns {
 		names = append(names, r.column(k))
 	}
-	s := sheet{
-		title:   "Average by group; --format csv shows each cohort",
-		columns: onlyIn(Table, append(left(fields...), right(names...)...)),
+	s := Table{
+		Title:   "Average by group; --format csv shows each cohort",
+		Columns: onlyFor(People, append(left(fields...), right(names...)...)),
 	}
 	for i := range r.Groups {
 		g := &r.Groups[i]
@@ -102,16 +102,16 @@ func (r *retentionAnswer) byGroup(fields []string) sheet {
 		for _, c := range g.Cohorts {
 			size += c.Size.value()
 		}
-		row := append(g.cells(len(fields)), shown(decimals(size)))
+		row := append(g.cells(len(fields)), shown(Decimals(size)))
 		for k := range columns {
 			share, ok := averageOf(g.Cohorts, k)
 			if !ok {
-				row = append(row, cell{})
+				row = append(row, Cell{})
 				continue
 			}
-			row = append(row, cell{show: wholePercent(share), heat: share})
+			row = append(row, Cell{Show: wholePercent(share), Heat: share})
 		}
-		s.rows = append(s.rows, row)
+		s.Rows = append(s.Rows, row)
 	}
 	return s
 }
@@ -140,7 +140,7 @@ func withoutEmptyStart(cohorts []retentionCohort) []retentionCohort {
 	return cohorts[max(first, 0):]
 }
 
-func (r *retentionAnswer) picture(cohorts []retentionCohort) sheet {
+func (r *retentionAnswer) picture(cohorts []retentionCohort) Table {
 	periods := 0
 	for _, c := range cohorts {
 		periods = max(periods, len(c.Retained))
@@ -153,14 +153,14 @@ func (r *retentionAnswer) picture(cohorts []retentionCohort) sheet {
 	if first == "" {
 		first = "cohort"
 	}
-	picture := sheet{columns: onlyIn(Table,
-		append(left(printable(first)), right(append([]string{"size"}, names...)...)...))}
+	picture := Table{Columns: onlyFor(People,
+		append(left(Printable(first)), right(append([]string{"size"}, names...)...)...))}
 	inProgress := false
 	for _, c := range cohorts {
-		row := append(make([]cell, 0, len(names)+2), timeCell(c.T), c.Size.cell())
+		row := append(make([]Cell, 0, len(names)+2), timeCell(c.T), c.Size.cell())
 		for k := range names {
 			if k >= len(c.Retained) || c.Retained[k] == "" || c.Size.value() == 0 {
-				row = append(row, cell{})
+				row = append(row, Cell{})
 				continue
 			}
 			share := c.Retained[k].value() / c.Size.value()
@@ -169,12 +169,12 @@ func (r *retentionAnswer) picture(cohorts []retentionCohort) sheet {
 				text += "*"
 				inProgress = true
 			}
-			row = append(row, cell{show: text, heat: share})
+			row = append(row, Cell{Show: text, Heat: share})
 		}
-		picture.rows = append(picture.rows, row)
+		picture.Rows = append(picture.Rows, row)
 	}
 	if len(cohorts) > 1 && len(r.Average) > 0 {
-		picture.rows = append(picture.rows, r.shares("average", r.Average, len(names)))
+		picture.Rows = append(picture.Rows, r.shares("average", r.Average, len(names)))
 	}
 	var notes []string
 	if periods > maxPeriods {
@@ -184,13 +184,13 @@ func (r *retentionAnswer) picture(cohorts []retentionCohort) sheet {
 	if inProgress {
 		notes = append(notes, "* in progress")
 	}
-	picture.title = strings.Join(notes, "; ")
+	picture.Title = strings.Join(notes, "; ")
 	return picture
 }
 
 // shares returns a row with a share for each column.
-func (r *retentionAnswer) shares(name string, shares []number, n int) []cell {
-	row := make([]cell, n+2)
+func (r *retentionAnswer) shares(name string, shares []number, n int) []Cell {
+	row := make([]Cell, n+2)
 	row[0] = shown(name)
 	for k := range min(n, len(shares)) {
 		if shares[k] != "" {
@@ -201,25 +201,25 @@ func (r *retentionAnswer) shares(name string, shares []number, n int) []cell {
 }
 
 // compared shows the averages beside those of the previous range.
-func (r *retentionAnswer) compared() sheet {
+func (r *retentionAnswer) compared() Table {
 	n := min(len(r.Average), maxPeriods)
 	var names []string
 	for k := range n {
 		names = append(names, r.column(k))
 	}
-	s := sheet{title: "Average, " + r.Previous.heading(), columns: onlyIn(Table, append(left("", ""), right(names...)...))}
-	s.rows = [][]cell{r.shares("now", r.Average, n), r.shares("previous", r.Previous.Average, n)}
-	change := make([]cell, n+2)
+	s := Table{Title: "Average, " + r.Previous.heading(), Columns: onlyFor(People, append(left("", ""), right(names...)...))}
+	s.Rows = [][]Cell{r.shares("now", r.Average, n), r.shares("previous", r.Previous.Average, n)}
+	change := make([]Cell, n+2)
 	change[0] = shown("change")
 	for k := range min(n, len(r.Change)) {
 		change[k+2] = changeCell(r.Change[k])
 	}
-	s.rows = append(s.rows, change)
+	s.Rows = append(s.Rows, change)
 	return s
 }
 
 // values shows the sums of a field, and what that is for each member of the cohort.
-func (r *retentionAnswer) values() sheet {
+func (r *retentionAnswer) values() Table {
 	columns := 0
 	for _, c := range r.Cohorts {
 		columns = max(columns, min(len(c.Values), maxPeriods))
@@ -228,30 +228,30 @@ func (r *retentionAnswer) values() sheet {
 	for k := range columns {
 		names = append(names, r.column(k))
 	}
-	s := sheet{title: "Value per person of the cohort", columns: onlyIn(Table, append(left(printable(r.Every)),
+	s := Table{Title: "Value per person of the cohort", Columns: onlyFor(People, append(left(Printable(r.Every)),
 		right(append([]string{"size"}, names...)...)...))}
 	for _, c := range withoutEmptyStart(r.Cohorts) {
-		row := append(make([]cell, 0, columns+2), timeCell(c.T), c.Size.cell())
+		row := append(make([]Cell, 0, columns+2), timeCell(c.T), c.Size.cell())
 		for k := range columns {
 			if k >= len(c.Values) || c.Size.value() == 0 {
-				row = append(row, cell{})
+				row = append(row, Cell{})
 				continue
 			}
-			row = append(row, shown(decimals(c.Values[k].value()/c.Size.value())))
+			row = append(row, shown(Decimals(c.Values[k].value()/c.Size.value())))
 		}
-		s.rows = append(s.rows, row)
+		s.Rows = append(s.Rows, row)
 	}
 	return s
 }
 
 // facts appends a row per cohort and period.
-func (r *retentionAnswer) facts(rows [][]cell, key []cell, cohorts []retentionCohort) [][]cell {
+func (r *retentionAnswer) facts(rows [][]Cell, key []Cell, cohorts []retentionCohort) [][]Cell {
 	for _, c := range cohorts {
 		for k, n := range c.Retained {
-			row := append(key[:len(key):len(key)], cell{raw: c.T}, cell{raw: string(c.Size)},
-				cell{raw: r.column(k)}, cell{raw: string(n)})
+			row := append(key[:len(key):len(key)], Cell{Raw: c.T}, Cell{Raw: string(c.Size)},
+				Cell{Raw: r.column(k)}, Cell{Raw: string(n)})
 			if k < len(c.Values) {
-				row = append(row, cell{raw: string(c.Values[k])})
+				row = append(row, Cell{Raw: string(c.Values[k])})
 			}
 			rows = append(rows, row)
 		}

@@ -1,4 +1,4 @@
-package render
+package table
 
 import (
 	"bytes"
@@ -10,7 +10,7 @@ import (
 type value struct{ json.RawMessage }
 
 // cell returns the value for display; raw is "" for null.
-func (v value) cell() cell {
+func (v value) cell() Cell {
 	if len(v.RawMessage) == 0 || bytes.Equal(v.RawMessage, []byte("null")) {
 		return shown("(none)")
 	}
@@ -22,13 +22,13 @@ func (v value) cell() cell {
 		return same(s)
 	}
 	if isLongID(v.RawMessage) {
-		return same(string(v.RawMessage))
+		return Cell{Show: Printable(string(v.RawMessage)), Raw: string(v.RawMessage)}
 	}
 	var n number
 	if json.Unmarshal(v.RawMessage, &n) == nil && n != "" {
 		return n.cell()
 	}
-	return same(string(v.RawMessage))
+	return Cell{Show: Printable(string(v.RawMessage)), Raw: string(v.RawMessage)}
 }
 
 // isLongID reports whether a number has so many digits that it is probably an id, of which all matter.
@@ -45,12 +45,12 @@ type group struct {
 }
 
 // cells returns a cell for each field of the breakdown.
-func (g *group) cells(fields int) []cell {
-	row := make([]cell, fields)
+func (g *group) cells(fields int) []Cell {
+	row := make([]Cell, fields)
 	for i := range row {
 		switch {
 		case g.Other:
-			row[i] = cell{show: "(other)", raw: "other"}
+			row[i] = Cell{Show: "(other)", Raw: "other"}
 		case i < len(g.Key):
 			row[i] = g.Key[i].cell()
 		}
@@ -65,7 +65,7 @@ func (g *group) name() string {
 	}
 	var parts []string
 	for _, v := range g.Key {
-		parts = append(parts, v.cell().show)
+		parts = append(parts, v.cell().Show)
 	}
 	return strings.Join(parts, ", ")
 }

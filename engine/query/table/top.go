@@ -1,9 +1,9 @@
-package render
+package table
 
 import "encoding/json"
 
-// topSheets shows values with a bar for their frequency.
-func topSheets(answer []byte) ([]sheet, error) {
+// topTables shows values with a bar for their frequency.
+func topTables(answer []byte) ([]Table, error) {
 	var t struct {
 		Values []struct {
 			Value value  `json:"value"`
@@ -22,16 +22,16 @@ func topSheets(answer []byte) ([]sheet, error) {
 		}
 	}
 	columns := append(left("value"), right("count", "users")...)
-	s := sheet{columns: append(columns, onlyIn(Table, left(""))...)}
+	s := Table{Columns: append(columns, onlyFor(People, left(""))...)}
 	for _, v := range t.Values {
 		first := v.Value.cell()
 		if v.Other {
-			first = cell{show: "(other)", raw: "other"}
+			first = Cell{Show: "(other)", Raw: "other"}
 		}
-		s.rows = append(s.rows, []cell{
+		s.Rows = append(s.Rows, []Cell{
 			first, v.Count.cell(), v.Users.cell(),
-			shown(bar(v.Count.value()/most, barCells)),
+			barCell(v.Count.value()/most, barCells),
 		})
 	}
-	return []sheet{s}, nil
+	return []Table{s}, nil
 }

@@ -1,11 +1,9 @@
-package render
+package table
 
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"strings"
-	"time"
 )
 
 type eventLine struct {
@@ -23,79 +21,69 @@ type eventLine struct {
 // maxPropertyCells is the maximum width of the properties in a line.
 const maxPropertyCells = 90
 
-// eventsSheets shows one event per line.
-func eventsSheets(answer []byte) ([]sheet, error) {
+// eventsTables shows one event per line.
+func eventsTables(answer []byte) ([]Table, error) {
 	var e struct {
 		Events []eventLine `json:"events"`
 	}
 	if err := json.Unmarshal(answer, &e); err != nil {
 		return nil, err
 	}
-	picture := sheet{columns: onlyIn(Table, left("time", "person", "event", "properties"))}
-	facts := sheet{columns: onlyIn(CSV, left("timestamp", "receivedAt", "person", "userId", "anonymousId", "eventName",
+	picture := Table{Columns: onlyFor(People, left("time", "person", "event", "properties"))}
+	facts := Table{Columns: onlyFor(Programs, left("timestamp", "receivedAt", "person", "userId", "anonymousId", "eventName",
 		"eventId", "properties", "context"))}
 	for i := range e.Events {
 		l := &e.Events[i]
-		picture.rows = append(picture.rows, []cell{
+		picture.Rows = append(picture.Rows, []Cell{
 			timeCell(l.at()), l.who(), same(l.EventName),
 			shown(members(l.Properties)),
 		})
-		facts.rows = append(facts.rows, []cell{
+		facts.Rows = append(facts.Rows, []Cell{
 			l.Timestamp.cell(), l.ReceivedAt.cell(), l.Person.cell(), l.UserID.cell(), l.AnonymousID.cell(),
 			same(l.EventName), l.EventID.cell(),
-			{raw: string(l.Properties)},
-			{raw: string(l.Context)},
+			{Raw: string(l.Properties)},
+			{Raw: string(l.Context)},
 		})
 	}
-	return []sheet{picture, facts}, nil
+	return []Table{picture, facts}, nil
 }
 
 // at returns the time of an event.
-func (l *eventLine) at() string { return cmp.Or(l.Timestamp.cell().raw, l.ReceivedAt.cell().raw) }
+func (l *eventLine) at() string { return cmp.Or(l.Timestamp.cell().Raw, l.ReceivedAt.cell().Raw) }
 
 // who returns the person of an event.
-func (l *eventLine) who() cell {
+func (l *eventLine) who() Cell {
 	for _, id := range []value{l.Person, l.UserID, l.AnonymousID} {
-		if c := id.cell(); c.raw != "" {
+		if c := id.cell(); c.Raw != "" {
 			return c
 		}
 	}
-	return cell{}
-}
-
-// Event shows an event in one line: when it arrived, in local time, person, name and properties.
-func Event(object json.RawMessage, color bool) (string, error) {
-	var l eventLine
-	if err := json.Unmarshal(object, &l); err != nil {
-		return "", err
-	}
-	received, err := time.Parse(time.RFC3339Nano, l.ReceivedAt.cell().raw)
-	if err != nil {
-		return "", fmt.Errorf("an event without receivedAt: %w", err)
-	}
-	name := fmt.Sprintf("%-20s", printable(l.EventName))
-	if color {
-		name = "\x1b[1m" + name + "\x1b[0m"
-	}
-	return strings.TrimRight(fmt.Sprintf("%s  %s  %-16s  %s", received.Local().Format("15:04:05.000"), name, l.who().show, members(l.Properties)), " "), nil
+	return Cell{}
 }
 
 // members shows an object as name=value pairs, truncated to fit the line.
 func members(object json.RawMessage) string {
 	list, err := ordered(object)
 	if err != nil {
-		return printable(string(object))
+		return Printable(string(object))
 	}
 	var b strings.Builder
 	for _, m := range list {
 		if b.Len() > 0 {
 			b.WriteByte(' ')
 		}
-		b.WriteString(printable(m.name) + "=" + m.value.cell().show)
+		b.WriteString(Printable(m.name) + "=" + m.value.cell().Show)
 	}
 	text := []rune(b.String())
 	if len(text) > maxPropertyCells {
 		return string(text[:maxPropertyCells-1]) + "…"
 	}
 	return string(text)
+}
+
+// EventCells returns an event as one row: when it was received, its name, its person and its properties.
+func EventCells(object json.RawMessage) (received, name, person, properties Cell, err error) {
+	var l eventLine
+	err = json.Unmarshal(object, &l)
+	return l.ReceivedAt.cell(), same(l.EventName), l.who(), shown(members(l.Properties)), err
 }

@@ -1,8 +1,9 @@
-package render
+package table
 
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -45,47 +46,47 @@ func ordered(object json.RawMessage) ([]member, error) {
 // aside are members that are not shown in tables.
 var aside = map[string]bool{"kind": true, "query": true, "stats": true, "as_of": true, "warnings": true, "next": true}
 
-// plainSheets shows any result: single values in one table, and each list in another.
-func plainSheets(answer []byte) ([]sheet, error) {
+// plainTables shows any result: single values in one table, and each list in another.
+func plainTables(answer []byte) ([]Table, error) {
 	list, err := ordered(answer)
 	if err != nil {
 		return nil, err
 	}
-	var sheets []sheet
-	single := sheet{columns: left("name", "value")}
+	var tables []Table
+	single := Table{Columns: left("name", "value")}
 	for _, m := range list {
 		if aside[m.name] {
 			continue
 		}
 		var elements []json.RawMessage
 		if json.Unmarshal(m.value.RawMessage, &elements) != nil || elements == nil {
-			single.rows = append(single.rows, []cell{same(m.name), m.value.cell()})
+			single.Rows = append(single.Rows, []Cell{same(m.name), m.value.cell()})
 			continue
 		}
-		sheets = append(sheets, listSheet(m.name, elements))
+		tables = append(tables, listTable(m.name, elements))
 	}
 	switch {
-	case len(single.rows) == 0:
-	case len(sheets) > 0: // in CSV, a list stands alone
-		single.columns = onlyIn(Table, single.columns)
+	case len(single.Rows) == 0:
+	case len(tables) > 0: // in CSV, a list stands alone
+		single.Columns = onlyFor(People, single.Columns)
 		fallthrough
 	default:
-		sheets = append([]sheet{single}, sheets...)
+		tables = append([]Table{single}, tables...)
 	}
-	return sheets, nil
+	return tables, nil
 }
 
-// listSheet shows a list of objects with a column for each name. Other elements get a column named
+// listTable shows a list of objects with a column for each name. Other elements get a column named
 // after the list.
-func listSheet(name string, elements []json.RawMessage) sheet {
-	s := sheet{}
+func listTable(name string, elements []json.RawMessage) Table {
+	s := Table{}
 	at := map[string]int{}
 	place := func(name string, numeric bool) int {
 		i, ok := at[name]
 		if !ok {
-			i = len(s.columns)
+			i = len(s.Columns)
 			at[name] = i
-			s.columns = append(s.columns, column{name: printable(name), right: numeric})
+			s.Columns = append(s.Columns, Column{Name: Printable(name), IsNumber: numeric})
 		}
 		return i
 	}
@@ -94,28 +95,30 @@ func listSheet(name string, elements []json.RawMessage) sheet {
 		if err != nil {
 			list = []member{{name, value{element}}}
 		}
-		row := make([]cell, len(s.columns), len(s.columns)+len(list))
+		row := make([]Cell, len(s.Columns), len(s.Columns)+len(list))
 		for _, m := range list {
 			var n number
 			numeric := json.Unmarshal(m.value.RawMessage, &n) == nil && n != ""
 			i := place(m.name, numeric)
 			for len(row) <= i {
-				row = append(row, cell{})
+				row = append(row, Cell{})
 			}
 			row[i] = m.value.cell()
 			if m.name == "t" {
-				row[i] = timeCell(row[i].raw)
+				row[i] = timeCell(row[i].Raw)
 			}
 		}
-		s.rows = append(s.rows, row)
+		s.Rows = append(s.Rows, row)
 	}
-	if len(s.columns) == 0 {
-		s.columns = left(name)
+	if len(s.Columns) == 0 {
+		s.Columns = left(name)
 	}
-	for i := range s.rows { // columns that first appeared in a later row
-		for len(s.rows[i]) < len(s.columns) {
-			s.rows[i] = append(s.rows[i], cell{})
+	for i := range s.Rows { // columns that first appeared in a later row
+		for len(s.Rows[i]) < len(s.Columns) {
+			s.Rows[i] = append(s.Rows[i], Cell{})
 		}
 	}
 	return s
 }
+
+var errNotObject = errors.New("not a JSON object")

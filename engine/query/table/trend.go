@@ -1,4 +1,4 @@
-package render
+package table
 
 import (
 	"encoding/json"
@@ -10,7 +10,7 @@ import (
 )
 
 type trendAnswer struct {
-	Query  resolved      `json:"query"`
+	Query  Query         `json:"query"`
 	By     []string      `json:"by"`
 	Series []trendSeries `json:"series"`
 	// Previous is the range that the query compares with.
@@ -39,9 +39,9 @@ type trendSeries struct {
 // maxColumns is the maximum number of series in columns. More series get a line each.
 const maxColumns = 6
 
-// trendSheets shows one series as bars over time, a few as columns, and more as a line with a
+// trendTables shows one series as bars over time, a few as columns, and more as a line with a
 // sparkline each. With a comparison, several series are always lines.
-func trendSheets(answer []byte) ([]sheet, error) {
+func trendTables(answer []byte) ([]Table, error) {
 	var t trendAnswer
 	if err := json.Unmarshal(answer, &t); err != nil {
 		return nil, err
@@ -64,25 +64,25 @@ func trendSheets(answer []byte) ([]sheet, error) {
 	case t.Previous == nil && n > 0 && n <= maxColumns && t.aligned():
 		picture = t.sideBySide()
 	}
-	return []sheet{picture, t.facts(fields)}, nil
+	return []Table{picture, t.facts(fields)}, nil
 }
 
 // values shows the numbers of the whole time range, with a line for each measure.
-func (t *trendAnswer) values() sheet {
+func (t *trendAnswer) values() Table {
 	heading := t.heading()
-	s := sheet{title: heading, columns: onlyIn(Table, append(left("measure"), right("value")...))}
+	s := Table{Title: heading, Columns: onlyFor(People, append(left("measure"), right("value")...))}
 	for i := range t.Series {
-		name := printable(t.Series[i].Measure)
+		name := Printable(t.Series[i].Measure)
 		if heading == "" && t.Series[i].Event != "" {
-			name += " of " + printable(t.Series[i].Event)
+			name += " of " + Printable(t.Series[i].Event)
 		}
-		s.rows = append(s.rows, []cell{shown(name), t.Series[i].Points[0].Value.cell()})
+		s.Rows = append(s.Rows, []Cell{shown(name), t.Series[i].Points[0].Value.cell()})
 	}
 	return s
 }
 
 // byGroup shows a single period, with a line for each group and a column for each measure.
-func (t *trendAnswer) byGroup(fields []string) sheet {
+func (t *trendAnswer) byGroup(fields []string) Table {
 	type measure struct{ name, event string }
 	var measures []measure
 	rowOf := map[string]int{}
@@ -100,30 +100,30 @@ func (t *trendAnswer) byGroup(fields []string) sheet {
 	heading := t.heading()
 	names := make([]string, len(measures))
 	for i, m := range measures {
-		names[i] = printable(m.name)
+		names[i] = Printable(m.name)
 		if heading == "" && m.event != "" {
-			names[i] += " of " + printable(m.event)
+			names[i] += " of " + Printable(m.event)
 		}
 	}
 	columns := append(left(fields...), right(names...)...)
 	if len(measures) == 1 {
 		columns = append(columns, left("")...)
 	}
-	out := sheet{title: heading, columns: onlyIn(Table, columns), rows: make([][]cell, len(groups))}
+	out := Table{Title: heading, Columns: onlyFor(People, columns), Rows: make([][]Cell, len(groups))}
 	top := 0.0
 	for i := range t.Series {
 		top = max(top, t.Series[i].Points[0].Value.value())
 	}
 	for row, first := range groups {
-		out.rows[row] = append(t.Series[first].cells(len(fields)), make([]cell, len(measures))...)
+		out.Rows[row] = append(t.Series[first].cells(len(fields)), make([]Cell, len(measures))...)
 	}
 	for i := range t.Series {
 		s := &t.Series[i]
 		row := rowOf[s.name()]
 		value := s.Points[0].Value
-		out.rows[row][len(fields)+slices.Index(measures, measure{s.Measure, s.Event})] = value.cell()
+		out.Rows[row][len(fields)+slices.Index(measures, measure{s.Measure, s.Event})] = value.cell()
 		if len(measures) == 1 {
-			out.rows[row] = append(out.rows[row], shown(bar(value.value()/top, barCells)))
+			out.Rows[row] = append(out.Rows[row], barCell(value.value()/top, barCells))
 		}
 	}
 	return out
@@ -147,15 +147,15 @@ func (t *trendAnswer) aligned() bool {
 func (s *trendSeries) title(single bool) string {
 	name := s.name()
 	if name == "" {
-		return printable(s.Measure)
+		return Printable(s.Measure)
 	}
 	if single {
 		return name
 	}
-	return name + " " + printable(s.Measure)
+	return name + " " + Printable(s.Measure)
 }
 
-func (t *trendAnswer) sideBySide() sheet {
+func (t *trendAnswer) sideBySide() Table {
 	single := true
 	for i := range t.Series {
 		single = single && t.Series[i].Measure == t.Series[0].Measure
@@ -172,22 +172,22 @@ func (t *trendAnswer) sideBySide() sheet {
 	if len(t.Series) == 1 {
 		columns = append(columns, left("")...)
 	}
-	s := sheet{title: t.heading(), columns: onlyIn(Table, columns)}
+	s := Table{Title: t.heading(), Columns: onlyFor(People, columns)}
 	for i, p := range t.Series[0].Points {
-		row := []cell{p.startCell()}
+		row := []Cell{p.startCell()}
 		for j := range t.Series {
 			row = append(row, t.Series[j].Points[i].Value.cell())
 		}
 		if len(t.Series) == 1 {
-			row = append(row, shown(bar(p.Value.value()/top, barCells)))
+			row = append(row, barCell(p.Value.value()/top, barCells))
 		}
-		s.rows = append(s.rows, row)
+		s.Rows = append(s.Rows, row)
 	}
 	return s
 }
 
 // compared shows one series beside its values in the previous range.
-func (t *trendAnswer) compared() sheet {
+func (t *trendAnswer) compared() Table {
 	series := &t.Series[0]
 	top := 0.0
 	for _, p := range series.Points {
@@ -198,15 +198,15 @@ func (t *trendAnswer) compared() sheet {
 	if event := t.heading(); event != "" {
 		title = event + ", " + title
 	}
-	s := sheet{title: title, columns: onlyIn(Table, append(columns, left("")...))}
+	s := Table{Title: title, Columns: onlyFor(People, append(columns, left("")...))}
 	for _, p := range series.Points {
-		s.rows = append(s.rows, []cell{
+		s.Rows = append(s.Rows, []Cell{
 			p.startCell(), p.Value.cell(), p.Previous.cell(), changeCell(changeOf(p.Previous, p.Value)),
-			shown(bar(p.Value.value()/top, barCells)),
+			barCell(p.Value.value()/top, barCells),
 		})
 	}
 	if len(series.Points) > 1 {
-		s.rows = append(s.rows, []cell{
+		s.Rows = append(s.Rows, []Cell{
 			shown("total"), series.Total.cell(), series.PreviousTotal.cell(), changeCell(series.Change), {},
 		})
 	}
@@ -219,7 +219,7 @@ func (r *timeRange) heading() string {
 		if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
 			text = at.Truncate(time.Minute).Format(time.RFC3339)
 		}
-		return moment(text)
+		return Moment(text)
 	}
 	return "compared with " + minute(r.From) + " to " + minute(r.To)
 }
@@ -234,10 +234,10 @@ func changeOf(before, after number) number {
 }
 
 // changeCell formats a change with its sign.
-func changeCell(change number) cell {
+func changeCell(change number) Cell {
 	c := change.percent()
 	if change.value() > 0 {
-		c.show = "+" + c.show
+		c.Show = "+" + c.Show
 	}
 	return c
 }
@@ -250,13 +250,13 @@ func (t *trendAnswer) heading() string {
 			return ""
 		}
 	}
-	return printable(event)
+	return Printable(event)
 }
 
 // sparkCells is the width of a sparkline.
 const sparkCells = 30
 
-func (t *trendAnswer) lines(fields []string) sheet {
+func (t *trendAnswer) lines(fields []string) Table {
 	first := &trendSeries{}
 	if len(t.Series) > 0 {
 		first = &t.Series[0]
@@ -268,7 +268,7 @@ func (t *trendAnswer) lines(fields []string) sheet {
 
 	showMeasure := severalMeasures || len(fields) == 0
 
-	var columns []column
+	var columns []Column
 	var shared []string // by all series
 	if showMeasure {
 		columns = left("measure")
@@ -282,7 +282,7 @@ func (t *trendAnswer) lines(fields []string) sheet {
 	}
 	var notes []string
 	if len(shared) > 0 {
-		notes = append(notes, printable(strings.Join(shared, " of ")))
+		notes = append(notes, Printable(strings.Join(shared, " of ")))
 	}
 	numbers := right("least", "most", "last")
 	if t.Previous != nil {
@@ -293,10 +293,10 @@ func (t *trendAnswer) lines(fields []string) sheet {
 	if severalPoints {
 		columns = append(columns, left("")...)
 	}
-	s := sheet{title: strings.Join(notes, ", "), columns: onlyIn(Table, append(columns, numbers...))}
+	s := Table{Title: strings.Join(notes, ", "), Columns: onlyFor(People, append(columns, numbers...))}
 	for i := range t.Series {
 		series := &t.Series[i]
-		var row []cell
+		var row []Cell
 		if showMeasure {
 			row = append(row, same(series.Measure))
 		}
@@ -324,27 +324,27 @@ func (t *trendAnswer) lines(fields []string) sheet {
 		} else {
 			row = append(row, least.cell(), most.cell(), last.cell())
 		}
-		s.rows = append(s.rows, row)
+		s.Rows = append(s.Rows, row)
 	}
 	return s
 }
 
 // facts returns a row per series and period, for programs.
-func (t *trendAnswer) facts(fields []string) sheet {
+func (t *trendAnswer) facts(fields []string) Table {
 	columns := append(left("t", "measure", "event"), append(left(fields...), right("value")...)...)
 	if t.Previous != nil {
 		columns = append(columns, right("previous")...)
 	}
-	s := sheet{columns: onlyIn(CSV, columns)}
+	s := Table{Columns: onlyFor(Programs, columns)}
 	for i := range t.Series {
 		series := &t.Series[i]
 		for _, p := range series.Points {
-			row := append([]cell{{raw: p.T}, {raw: series.Measure}, {raw: series.Event}}, series.cells(len(fields))...)
+			row := append([]Cell{{Raw: p.T}, same(series.Measure), same(series.Event)}, series.cells(len(fields))...)
 			row = append(row, p.Value.cell())
 			if t.Previous != nil {
 				row = append(row, p.Previous.cell())
 			}
-			s.rows = append(s.rows, row)
+			s.Rows = append(s.Rows, row)
 		}
 	}
 	return s

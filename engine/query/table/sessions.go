@@ -1,4 +1,4 @@
-package render
+package table
 
 import "encoding/json"
 
@@ -57,8 +57,8 @@ func (f *sessionFigures) heads() (table, csv []string) {
 	return table, append(csv, "mean_duration_seconds", "median_duration_seconds", "mean_events", "bounce_rate")
 }
 
-func (f *sessionFigures) cells() []cell {
-	cells := []cell{f.Sessions.cell(), f.Users.cell()}
+func (f *sessionFigures) cells() []Cell {
+	cells := []Cell{f.Sessions.cell(), f.Users.cell()}
 	if f.All != nil {
 		cells = append(cells, f.All.cell(), f.Share.percent())
 	}
@@ -75,8 +75,8 @@ func (f *sessionFigures) cells() []cell {
 	return append(cells, f.Mean.duration(), f.Median.duration(), f.MeanEvents.cell(), f.Bounce.percent())
 }
 
-// sessionsSheets shows the metrics of all sessions, and of each group and period.
-func sessionsSheets(answer []byte) ([]sheet, error) {
+// sessionsTables shows the metrics of all sessions, and of each group and period.
+func sessionsTables(answer []byte) ([]Table, error) {
 	var a sessionsAnswer
 	if err := json.Unmarshal(answer, &a); err != nil {
 		return nil, err
@@ -88,18 +88,18 @@ func sessionsSheets(answer []byte) ([]sheet, error) {
 	fields := fieldNames(a.By, keys)
 
 	sessionHeads, sessionFacts := a.heads()
-	all := sheet{columns: onlyIn(Table, right(sessionHeads...)), rows: [][]cell{a.cells()}}
+	all := Table{Columns: onlyFor(People, right(sessionHeads...)), Rows: [][]Cell{a.cells()}}
 	if a.Previous != nil {
-		all.title = a.Previous.heading()
-		all.columns = append(onlyIn(Table, left("")), all.columns...)
-		all.rows = [][]cell{
-			append([]cell{shown("now")}, a.cells()...),
-			append([]cell{shown("previous")}, a.Previous.cells()...),
+		all.Title = a.Previous.heading()
+		all.Columns = append(onlyFor(People, left("")), all.Columns...)
+		all.Rows = [][]Cell{
+			append([]Cell{shown("now")}, a.cells()...),
+			append([]Cell{shown("previous")}, a.Previous.cells()...),
 		}
 	}
-	groups := sheet{columns: onlyIn(Table, append(append(left(fields...), right(sessionHeads...)...), left("")...))}
-	points := sheet{columns: onlyIn(Table, append(append(left("t"), right(sessionHeads...)...), left("")...))}
-	facts := sheet{columns: onlyIn(CSV, append(append(left(fields...), left("t")...), right(sessionFacts...)...))}
+	groups := Table{Columns: onlyFor(People, append(append(left(fields...), right(sessionHeads...)...), left("")...))}
+	points := Table{Columns: onlyFor(People, append(append(left("t"), right(sessionHeads...)...), left("")...))}
+	facts := Table{Columns: onlyFor(Programs, append(append(left(fields...), left("t")...), right(sessionFacts...)...))}
 	top := 0.0
 	for i := range a.Points {
 		top = max(top, a.Points[i].Sessions.value())
@@ -107,24 +107,24 @@ func sessionsSheets(answer []byte) ([]sheet, error) {
 	for i := range a.Groups {
 		g := &a.Groups[i]
 		row := append(g.group.cells(keys), g.sessionFigures.cells()...)
-		groups.rows = append(groups.rows, append(row, shown(bar(g.Sessions.value()/a.Sessions.value(), barCells/2))))
-		facts.rows = append(facts.rows, append(append(g.group.cells(keys), cell{}), g.sessionFigures.cells()...))
+		groups.Rows = append(groups.Rows, append(row, barCell(g.Sessions.value()/a.Sessions.value(), barCells/2)))
+		facts.Rows = append(facts.Rows, append(append(g.group.cells(keys), Cell{}), g.sessionFigures.cells()...))
 	}
 	for i := range a.Points {
 		p := &a.Points[i]
-		row := append([]cell{p.startCell()}, p.cells()...)
-		points.rows = append(points.rows, append(row, shown(bar(p.Sessions.value()/top, barCells/2))))
-		facts.rows = append(facts.rows, append(append(make([]cell, keys), cell{raw: p.T}), p.cells()...))
+		row := append([]Cell{p.startCell()}, p.cells()...)
+		points.Rows = append(points.Rows, append(row, barCell(p.Sessions.value()/top, barCells/2)))
+		facts.Rows = append(facts.Rows, append(append(make([]Cell, keys), Cell{Raw: p.T}), p.cells()...))
 	}
-	if len(facts.rows) == 0 {
-		facts.rows = append(facts.rows, append(make([]cell, keys+1), a.cells()...))
+	if len(facts.Rows) == 0 {
+		facts.Rows = append(facts.Rows, append(make([]Cell, keys+1), a.cells()...))
 	}
-	sheets := []sheet{all}
-	if len(groups.rows) > 0 {
-		sheets = append(sheets, groups)
+	tables := []Table{all}
+	if len(groups.Rows) > 0 {
+		tables = append(tables, groups)
 	}
-	if len(points.rows) > 0 {
-		sheets = append(sheets, points)
+	if len(points.Rows) > 0 {
+		tables = append(tables, points)
 	}
-	return append(sheets, facts), nil
+	return append(tables, facts), nil
 }

@@ -1,4 +1,4 @@
-package render
+package table
 
 import (
 	"encoding/json"
@@ -41,9 +41,9 @@ type funnelPoint struct {
 	Steps []funnelStep `json:"steps"`
 }
 
-// funnelSheets shows the funnel with the drop-off at each step, and a line for each group and
+// funnelTables shows the funnel with the drop-off at each step, and a line for each group and
 // period. In CSV everything is in one table.
-func funnelSheets(answer []byte) ([]sheet, error) {
+func funnelTables(answer []byte) ([]Table, error) {
 	var f funnelAnswer
 	if err := json.Unmarshal(answer, &f); err != nil {
 		return nil, err
@@ -54,23 +54,23 @@ func funnelSheets(answer []byte) ([]sheet, error) {
 	}
 	fields := fieldNames(f.By, keys)
 
-	sheets := []sheet{f.picture()}
+	tables := []Table{f.picture()}
 	if len(f.Groups) > 0 {
-		s := sheet{columns: onlyIn(Table, append(left(fields...), f.stepColumns()...))}
+		s := Table{Columns: onlyFor(People, append(left(fields...), f.stepColumns()...))}
 		for i := range f.Groups {
 			g := &f.Groups[i]
-			s.rows = append(s.rows, append(g.cells(keys), stepCells(g.Steps, len(f.Steps))...))
+			s.Rows = append(s.Rows, append(g.cells(keys), stepCells(g.Steps, len(f.Steps))...))
 		}
-		sheets = append(sheets, s)
+		tables = append(tables, s)
 	}
 	if len(f.Points) > 0 {
-		s := sheet{columns: onlyIn(Table, append(left("t"), f.stepColumns()...))}
+		s := Table{Columns: onlyFor(People, append(left("t"), f.stepColumns()...))}
 		for _, p := range f.Points {
-			s.rows = append(s.rows, append([]cell{p.startCell()}, stepCells(p.Steps, len(f.Steps))...))
+			s.Rows = append(s.Rows, append([]Cell{p.startCell()}, stepCells(p.Steps, len(f.Steps))...))
 		}
-		sheets = append(sheets, s)
+		tables = append(tables, s)
 	}
-	return append(sheets, f.facts(fields)), nil
+	return append(tables, f.facts(fields)), nil
 }
 
 // counted is what the numbers of the steps are.
@@ -81,40 +81,40 @@ func (f *funnelAnswer) counted() string {
 	return "users"
 }
 
-func (f *funnelAnswer) picture() sheet {
-	s := sheet{columns: onlyIn(Table, append(append(left("#", "step"),
+func (f *funnelAnswer) picture() Table {
+	s := Table{Columns: onlyFor(People, append(append(left("#", "step"),
 		right(f.counted(), "of all", "of step", "lost", "median")...), left("")...))}
 	if f.Open > 0 {
-		s.title = fmt.Sprintf("In progress: %s (can still complete the funnel)", thousands(f.Open))
+		s.Title = fmt.Sprintf("In progress: %s (can still complete the funnel)", Count(f.Open))
 	}
 	if f.Previous != nil {
-		return f.compared(s.title)
+		return f.compared(s.Title)
 	}
 	var before number
 	for i, step := range f.Steps {
 		lost := ""
 		if gone := before.value() - step.Users.value(); i > 0 && gone > 0 {
-			lost = "-" + thousands(int64(gone))
+			lost = "-" + Count(int64(gone))
 		}
 		before = step.Users
-		s.rows = append(s.rows, []cell{
+		s.Rows = append(s.Rows, []Cell{
 			shown(strconv.Itoa(i + 1)), same(step.Event), step.Users.cell(), step.Conversion.percent(),
 			step.StepConversion.percent(), shown(lost), step.Median.duration(),
-			shown(bar(step.Conversion.value(), barCells)),
+			barCell(step.Conversion.value(), barCells),
 		})
 	}
 	return s
 }
 
 // compared shows the funnel beside that of the previous range.
-func (f *funnelAnswer) compared(title string) sheet {
-	s := sheet{title: f.Previous.heading(), columns: onlyIn(Table, append(left("#", "step"),
+func (f *funnelAnswer) compared(title string) Table {
+	s := Table{Title: f.Previous.heading(), Columns: onlyFor(People, append(left("#", "step"),
 		right(f.counted(), "previous", "change", "of all", "previous", "change")...))}
 	if title != "" {
-		s.title = title + "; " + s.title
+		s.Title = title + "; " + s.Title
 	}
 	for i, step := range f.Steps {
-		row := []cell{
+		row := []Cell{
 			shown(strconv.Itoa(i + 1)), same(step.Event), step.Users.cell(),
 			{},
 			changeCell(step.UsersChange),
@@ -126,7 +126,7 @@ func (f *funnelAnswer) compared(title string) sheet {
 			row[3] = f.Previous.Steps[i].Users.cell()
 			row[6] = f.Previous.Steps[i].Conversion.percent()
 		}
-		s.rows = append(s.rows, row)
+		s.Rows = append(s.Rows, row)
 	}
 	return s
 }
@@ -135,11 +135,11 @@ func (f *funnelAnswer) compared(title string) sheet {
 const maxStepNames = 50
 
 // stepColumns returns the columns of a funnel in a single row.
-func (f *funnelAnswer) stepColumns() []column {
+func (f *funnelAnswer) stepColumns() []Column {
 	var names []string
 	width := 0
 	for _, step := range f.Steps {
-		names = append(names, printable(step.Event))
+		names = append(names, Printable(step.Event))
 		width += len(step.Event)
 	}
 	if width > maxStepNames { // the first table has the names
@@ -150,30 +150,30 @@ func (f *funnelAnswer) stepColumns() []column {
 	return append(right(append(names, "of all", "median")...), left("")...)
 }
 
-func stepCells(steps []funnelStep, n int) []cell {
-	row := make([]cell, n+3)
+func stepCells(steps []funnelStep, n int) []Cell {
+	row := make([]Cell, n+3)
 	for i := range min(n, len(steps)) {
 		row[i] = steps[i].Users.cell()
 	}
 	if len(steps) == n && n > 0 {
 		row[n] = steps[n-1].Conversion.percent()
 		row[n+1] = steps[n-1].Median.duration()
-		row[n+2] = shown(bar(steps[n-1].Conversion.value(), barCells/2))
+		row[n+2] = barCell(steps[n-1].Conversion.value(), barCells/2)
 	}
 	return row
 }
 
 // facts returns a row per step, group and period, for programs.
-func (f *funnelAnswer) facts(fields []string) sheet {
+func (f *funnelAnswer) facts(fields []string) Table {
 	columns := append(left(fields...), left("t")...)
 	columns = append(append(append(columns, right("step")...), left("event")...),
 		right("users", "conversion", "step_conversion", "median_seconds")...)
-	s := sheet{columns: onlyIn(CSV, columns)}
-	add := func(key []cell, t string, steps []funnelStep) {
+	s := Table{Columns: onlyFor(Programs, columns)}
+	add := func(key []Cell, t string, steps []funnelStep) {
 		for i, step := range steps {
-			row := append(key[:len(key):len(key)], cell{raw: t}, cell{raw: strconv.Itoa(i + 1)}, cell{raw: step.Event},
+			row := append(key[:len(key):len(key)], Cell{Raw: t}, Cell{Raw: strconv.Itoa(i + 1)}, same(step.Event),
 				step.Users.cell(), step.Conversion.cell(), step.StepConversion.cell(), step.Median.cell())
-			s.rows = append(s.rows, row)
+			s.Rows = append(s.Rows, row)
 		}
 	}
 	if len(f.Groups) == 0 && len(f.Points) == 0 {
@@ -183,7 +183,7 @@ func (f *funnelAnswer) facts(fields []string) sheet {
 		add(f.Groups[i].cells(len(fields)), "", f.Groups[i].Steps)
 	}
 	for _, p := range f.Points {
-		add(make([]cell, len(fields)), p.T, p.Steps)
+		add(make([]Cell, len(fields)), p.T, p.Steps)
 	}
 	return s
 }

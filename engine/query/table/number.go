@@ -1,4 +1,4 @@
-package render
+package table
 
 import (
 	"encoding/json"
@@ -37,36 +37,36 @@ func (n number) value() float64 {
 }
 
 // cell formats the number with thousands separators.
-func (n number) cell() cell {
+func (n number) cell() Cell {
 	if n == "" {
 		return shown("–")
 	}
 	if whole, err := strconv.ParseInt(string(n), 10, 64); err == nil {
-		return cell{show: thousands(whole), raw: string(n)}
+		return Cell{Show: Count(whole), Raw: string(n)}
 	}
-	return cell{show: decimals(n.value()), raw: string(n)}
+	return Cell{Show: Decimals(n.value()), Raw: string(n)}
 }
 
 // percent formats a share of 1.
-func (n number) percent() cell {
+func (n number) percent() Cell {
 	if n == "" {
 		return shown("–")
 	}
-	return cell{show: percent(n.value()), raw: string(n)}
+	return Cell{Show: percent(n.value()), Raw: string(n)}
 }
 
 // duration formats seconds.
-func (n number) duration() cell {
+func (n number) duration() Cell {
 	if n == "" {
 		return shown("–")
 	}
-	return cell{show: duration(n.value()), raw: string(n)}
+	return Cell{Show: Duration(n.value()), Raw: string(n)}
 }
 
 func percent(share float64) string { return strconv.FormatFloat(100*share, 'f', 1, 64) + " %" }
 
-// thousands formats an integer with commas.
-func thousands(n int64) string {
+// Count formats an integer with commas.
+func Count(n int64) string {
 	digits := strconv.FormatInt(n, 10)
 	sign := ""
 	if digits[0] == '-' {
@@ -83,9 +83,9 @@ func thousands(n int64) string {
 	return b.String()
 }
 
-// decimals formats a number with at least three significant digits, and at most two decimals from 1
+// Decimals formats a number with at least three significant digits, and at most two decimals from 1
 // on.
-func decimals(v float64) string {
+func Decimals(v float64) string {
 	switch a := math.Abs(v); {
 	case math.IsInf(v, 0) || math.IsNaN(v):
 		return strconv.FormatFloat(v, 'g', -1, 64)
@@ -99,21 +99,21 @@ func decimals(v float64) string {
 			return text
 		}
 		if fraction = strings.TrimRight(fraction, "0"); fraction == "" {
-			return thousands(n)
+			return Count(n)
 		}
-		return thousands(n) + "." + fraction
+		return Count(n) + "." + fraction
 	default:
 		return strings.TrimRight(strings.TrimRight(strconv.FormatFloat(v, 'f', 4, 64), "0"), ".")
 	}
 }
 
-// duration formats seconds in their two largest units.
-func duration(seconds float64) string {
+// Duration formats seconds in their two largest units.
+func Duration(seconds float64) string {
 	if seconds < 1 {
-		return decimals(seconds*1000) + " ms"
+		return Decimals(seconds*1000) + " ms"
 	}
 	if seconds < 60 {
-		return decimals(math.Round(seconds*10)/10) + " s"
+		return Decimals(math.Round(seconds*10)/10) + " s"
 	}
 	s := int64(math.Round(seconds))
 	switch {
@@ -122,16 +122,16 @@ func duration(seconds float64) string {
 	case s < 86400:
 		return fmt.Sprintf("%d h %02d m", s/3600, s/60%60)
 	default:
-		return fmt.Sprintf("%s d %02d h", thousands(s/86400), s/3600%24)
+		return fmt.Sprintf("%s d %02d h", Count(s/86400), s/3600%24)
 	}
 }
 
-// moment shortens an RFC 3339 time: midnight becomes a date, and whole seconds and the T are left
+// Moment shortens an RFC 3339 time: midnight becomes a date, and whole seconds and the T are left
 // out.
-func moment(text string) string {
+func Moment(text string) string {
 	t, err := time.Parse(time.RFC3339Nano, text)
 	if err != nil {
-		return printable(text)
+		return Printable(text)
 	}
 	layout := "2006-01-02 15:04:05.999"
 	switch {
@@ -143,7 +143,7 @@ func moment(text string) string {
 	return t.Format(layout)
 }
 
-func timeCell(text string) cell { return cell{show: moment(text), raw: text} }
+func timeCell(text string) Cell { return Cell{Show: Moment(text), Raw: text} }
 
 // period is a point in time of a result.
 type period struct {
@@ -151,32 +151,16 @@ type period struct {
 	InProgress bool   `json:"in_progress"`
 }
 
-func (p *period) startCell() cell {
+func (p *period) startCell() Cell {
 	c := timeCell(p.T)
 	if p.InProgress {
-		c.show += " (in progress)"
+		c.Show += " (in progress)"
 	}
 	return c
 }
 
 // barCells is the width of a full bar.
 const barCells = 30
-
-// bar draws a share of 1 with a resolution of an eighth of a character.
-func bar(share float64, width int) string {
-	if math.IsNaN(share) || share <= 0 {
-		return ""
-	}
-	eighths := int(math.Round(min(share, 1) * float64(width) * 8))
-	text := strings.Repeat("█", eighths/8)
-	if rest := eighths % 8; rest > 0 {
-		text += string([]rune("▏▎▍▌▋▊▉")[rest-1])
-	}
-	if text == "" {
-		return "▏" // small, but not zero
-	}
-	return text
-}
 
 // sparkline draws values as one character each. If there are more than width, it adds up neighbors.
 func sparkline(values []float64, width int) string {
@@ -203,8 +187,8 @@ func sparkline(values []float64, width int) string {
 	return b.String()
 }
 
-// printable replaces characters that would control the terminal.
-func printable(text string) string {
+// Printable replaces characters that would control the terminal.
+func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) || r == '\u2028' || r == '\u2029' || r >= '\u202a' && r <= '\u202e' || r >= '\u2066' &&
 			r <= '\u2069' {
@@ -213,12 +197,3 @@ func printable(text string) string {
 		return r
 	}, text)
 }
-
-// Count formats an integer with commas.
-func Count(n int64) string { return thousands(n) }
-
-// Duration formats seconds in their two largest units.
-func Duration(seconds float64) string { return duration(seconds) }
-
-// Printable replaces characters that would control the terminal.
-func Printable(text string) string { return printable(text) }
