@@ -15,7 +15,15 @@ import (
 // All readers of a store share it. Its size is limited in bytes. A nil *Cache is valid and caches
 // nothing.
 type Cache struct {
-	c *otter.Cache[cacheKey, cached]
+	c pageCache
+}
+
+// pageCache is an otter.Cache. With the generic type in the field, the compiler would instantiate
+// all of its methods again in each package that imports this one, at 2 seconds apiece.
+type pageCache interface {
+	GetIfPresent(cacheKey) (cached, bool)
+	Set(cacheKey, cached) (cached, bool)
+	WeightedSize() uint64
 }
 
 type cacheKey struct {

@@ -16,8 +16,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/engine/query"
+	"spoor/engine/query/parser"
 	"spoor/server"
+	"spoor/server/access/projects"
 	"spoor/server/core/auth"
+	"spoor/server/core/httpd"
 	"spoor/server/delivery/export"
 )
 
@@ -214,8 +218,7 @@ func TestACSVExportContainsNoFormulas(t *testing.T) {
 
 // failing is an Exporter that yields some lines and then fails, or waits for its context. Its queries never finish.
 type failing struct {
-	server.Exporter
-	server.Queries
+	export.Exporter
 	lines int
 	wait  bool
 	ended chan error
@@ -237,12 +240,7 @@ func (f *failing) Export(ctx context.Context, _ export.Spec, yield func([]byte) 
 	return err
 }
 
-func (f *failing) replace(b *server.Backend) {
-	b.Exporter = f
-	b.Queries = f
-}
-
-func (f *failing) Query(ctx context.Context, _ string, _ server.QueryOptions) ([]byte, error) {
+func (f *failing) run(ctx context.Context, _ *parser.Query, _ query.Options) (query.Result, error) {
 	<-ctx.Done()
 	f.ended <- ctx.Err()
 	return nil, ctx.Err()
@@ -250,7 +248,7 @@ func (f *failing) Query(ctx context.Context, _ string, _ server.QueryOptions) ([
 
 func TestAnExportThatFailsHalfwayIsCutOff(t *testing.T) {
 	f := &failing{lines: 1000, ended: make(chan error, 1)}
-	n := startWith(t, server.Options{}, f.replace)
+	n := startWithQueries(t, server.Options{}.WithExporter(f), f.run)
 	resp, err := n.http.Post("http://"+n.addr+"/api/events/export", "", nil)
 	require.NoError(t, err)
 	defer resp.Body.Close()
@@ -268,12 +266,12 @@ func TestWorkEndsWhenItsClientLeaves(t *testing.T) {
 		request string
 		f       *failing
 	}{
-		"query":              {"GET /api/query?q=x HTTP/1.1\r\nHost: localhost\r\n\r\n", &failing{}},
+		"query":              {"GET /api/query?q=sessions HTTP/1.1\r\nHost: localhost\r\n\r\n", &failing{}},
 		"export that waits":  {"POST /api/events/export HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}", &failing{wait: true}},
 		"export that writes": {"POST /api/events/export HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}", &failing{lines: 1 << 30}},
 	} {
 		c.f.ended = make(chan error, 1)
-		n := startWith(t, server.Options{}, c.f.replace)
+		n := startWithQueries(t, server.Options{}.WithExporter(c.f), c.f.run)
 		conn := n.dial()
 		_, err := io.WriteString(conn, c.request)
 		require.NoError(t, err)
@@ -293,7 +291,7 @@ func TestWorkEndsWhenItsClientLeaves(t *testing.T) {
 
 func TestAClientThatStopsReadingIsDisconnected(t *testing.T) {
 	f := &failing{lines: 1 << 30, ended: make(chan error, 1)}
-	n := startWith(t, server.Options{WriteTimeout: 200 * time.Millisecond}, f.replace)
+	n := startWithQueries(t, server.Options{WriteTimeout: 200 * time.Millisecond}.WithExporter(f), f.run)
 	conn := n.dial()
 	defer conn.Close()
 	_, err := io.WriteString(conn, "POST /api/events/export HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}")
@@ -307,18 +305,18 @@ func TestAClientThatStopsReadingIsDisconnected(t *testing.T) {
 
 func TestTooManyQueriesAreRefusedWithRetryAfter(t *testing.T) {
 	f := &failing{ended: make(chan error, 8)}
-	n := startWith(t, server.Options{MaxQueries: 2, WaitTimeout: 50 * time.Millisecond, QueryTimeout: 2 * time.Second}, f.replace)
+	n := startWithQueries(t, server.Options{MaxQueries: 2, WaitTimeout: 50 * time.Millisecond, QueryTimeout: 2 * time.Second}.WithExporter(f), f.run)
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() {
-			r := n.post("/api/query", "x")
+			r := n.post("/api/query", "count a")
 			if r.status != 503 {
 				t.Errorf("a query beyond its time was answered with %d", r.status)
 			}
 		})
 	}
 	n.becomes("spoor_queries_running", 2)
-	r := n.post("/api/query", "x")
+	r := n.post("/api/query", "count a")
 	require.Equal(t, 429, r.status)
 	require.Equal(t, "1", r.header.Get("Retry-After"))
 	wg.Wait()
@@ -443,9 +441,9 @@ func TestMetricsAndStatusShowWhatTheServerDoes(t *testing.T) {
 }
 
 // stoppedProjects are projects that do not start.
-type stoppedProjects struct{ server.Projects }
+type stoppedProjects struct{ projects.Runner }
 
-func (stoppedProjects) Find(string) *server.Server          { return nil }
+func (stoppedProjects) Find(string) *httpd.Server           { return nil }
 func (stoppedProjects) Start(context.Context, string) error { return nil }
 
 func TestEventsForAProjectThatStartsAreSentAgain(t *testing.T) {

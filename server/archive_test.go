@@ -13,9 +13,10 @@ import (
 
 	"spoor/engine/objstore"
 	"spoor/server"
+	"spoor/server/analytics/queries"
 	"spoor/server/archive"
 	"spoor/server/archive/exports"
-	"spoor/server/node"
+	"spoor/server/delivery/export"
 )
 
 func TestTheAPICreatesAndCancelsArchiveExports(t *testing.T) {
@@ -24,10 +25,10 @@ func TestTheAPICreatesAndCancelsArchiveExports(t *testing.T) {
 	var x *exports.Exports
 	var n *testNode
 	n = start(t, server.Options{Archive: archive.New(store, nil, archive.Options{Dir: filepath.Join(t.TempDir(), "shop")})}, func(l *testLog) {
-		x = exports.New(store, node.NewBackend(l, l.db, now), exports.Options{Mine: func() bool { return true }, Dir: filepath.Join(t.TempDir(), "exports"), Now: now})
+		x = exports.New(store, storeOver(l), export.NewEvents(queries.NewRunner(storeOver(l))), exports.Options{Mine: func() bool { return true }, Dir: filepath.Join(t.TempDir(), "exports"), Now: now})
 	})
 	require.Equal(t, "no_raw_tier", n.do("GET", "/api/exports", nil).errorCode(t), "it was started without")
-	n = startOver(t, n.back, server.Options{Archive: archive.New(store, nil, archive.Options{Dir: filepath.Join(t.TempDir(), "shop")}), Exports: x})
+	n = startOver(t, n, server.Options{Archive: archive.New(store, nil, archive.Options{Dir: filepath.Join(t.TempDir(), "shop")}), Exports: x})
 	sendMany(n, 1000)
 	for _, format := range []string{"ndjson", "csv", "parquet"} {
 		r := n.post("/api/exports", `{"name":"may-`+format+`","events":["cart"],"format":"`+format+`","to":"2026-06-01"}`)
@@ -83,8 +84,10 @@ func TestTheServerIsTheCatalogOfTheIcebergTable(t *testing.T) {
 		Store: func(context.Context) (string, error) { return "store", nil }, Dir: filepath.Join(t.TempDir(), "shop"),
 		Now: func() time.Time { return now().AddDate(0, 1, 0) },
 	}
-	n := start(t, server.Options{}, func(l *testLog) { writer = archive.New(store, node.NewBackend(l, l.db, now), options) })
-	n = startOver(t, n.back, server.Options{Archive: writer})
+	n := start(t, server.Options{}, func(l *testLog) {
+		writer = archive.New(store, export.NewEvents(queries.NewRunner(storeOver(l))), options)
+	})
+	n = startOver(t, n, server.Options{Archive: writer})
 	const table = "/iceberg/v1/namespaces/spoor/tables/events"
 	require.Equal(t, "no_table", n.do("GET", table, nil).errorCode(t))
 	sendMany(n, 1000)

@@ -23,7 +23,7 @@ func TestTheDashboardHasASentenceForEveryAction(t *testing.T) {
 	for _, found := range regexp.MustCompile(`(?m)^  '([a-z_]+\.[a-z_]+)':`).FindAllStringSubmatch(string(source), -1) {
 		sentences[found[1]] = true
 	}
-	for route, action := range server.AuditActions() {
+	for route, action := range start(t, server.Options{}).srv.AuditActions() {
 		require.True(t, sentences[action], "%s: %s has no sentence", route, action)
 	}
 }

@@ -14,9 +14,10 @@ import (
 	"spoor/engine"
 	enginelog "spoor/engine/audit"
 	"spoor/server"
+	"spoor/server/core/api"
 	"spoor/server/core/audit"
 	"spoor/server/core/auth"
-	"spoor/server/node"
+	"spoor/server/core/store"
 )
 
 // notAudited are the routes that the audit log leaves out. They send events, show settings and results that
@@ -36,7 +37,7 @@ const notAudited = `
 	GET /api/quality, GET /api/dlq/count, GET /api/sources, GET /api/keys, GET /api/session, GET /api/session/provider, POST /api/session/invitation, POST /api/session/passkey, GET /api/members, GET /api/account, GET /api/projects, GET /api/privacy/requests, GET /api/privacy/requests/*/certificate,
 	GET /api/topics, GET /api/collectors/settings, GET /api/flags, GET /api/flags/*, GET /api/live/flags, POST /ofrep/v1/evaluate/flags, POST /ofrep/v1/evaluate/flags/*,
 	POST /api/experiments/plan, GET /growthbook/api/features/*, POST /growthbook/api/eval/*, GET /growthbook/sub/*,
-	GET /api/privacy/key, GET /api/privacy/scan, GET /api/cluster,
+	GET /api/history/*, GET /api/privacy/key, GET /api/privacy/scan, GET /api/cluster,
 	GET /api/admin/doctor, GET /api/admin/pprof/*, GET /metrics, GET /healthz, GET /readyz, GET /openapi.yaml, GET /`
 
 // TestTheAuditLogKnowsEveryRoute fails for a new route until somebody decides whether it belongs in the log.
@@ -46,13 +47,13 @@ func TestTheAuditLogKnowsEveryRoute(t *testing.T) {
 	for _, name := range strings.FieldsFunc(notAudited, func(r rune) bool { return strings.ContainsRune(",\n\t", r) }) {
 		known[strings.TrimSpace(name)] = true
 	}
-	rules := server.AuditActions()
+	rules := n.srv.AuditActions()
 	for name := range n.srv.RouteRoles() {
 		if strings.HasPrefix(name, "GET /ui/") || strings.HasPrefix(name, "OPTIONS ") {
 			continue // files of the dashboard; questions of browsers
 		}
 		require.NotEqual(t, known[name], rules[name] != "",
-			"%s: add a rule to auditRules if it changes something or shows single users; otherwise name it in notAudited", name)
+			"%s: set Route.Audit if it changes something or shows single users; otherwise name it in notAudited", name)
 		delete(rules, name)
 	}
 	require.Empty(t, rules, "routes that do not exist")
@@ -85,7 +86,7 @@ func TestAChangeIsInTheSameLogEntryAsItsRecord(t *testing.T) {
 	n.auditLog("")
 	entries := n.log.entries.Load()
 	require.Equal(t, 200, n.do("DELETE", "/api/boards/sales", nil).status)
-	require.Equal(t, entries+1, n.log.entries.Load())
+	require.Equal(t, entries+2, n.log.entries.Load(), "one deletes the dashboard and records that, one deletes its history")
 
 	page := n.auditLog("action=dashboard")
 	require.Len(t, page.Records, 3)
@@ -203,17 +204,17 @@ func TestChangesWorkDuringAnUpgrade(t *testing.T) {
 	old := true
 	n.log.refuse = func(entry []byte) error {
 		if old && engine.EntryVersion(entry) > 4 {
-			return server.ErrOldNodes
+			return api.ErrOldNodes
 		}
 		return nil
 	}
-	n.store = node.NewBackend(n.log, n.log.db, func() time.Time { return now().Add(time.Duration(minutes.Load()) * time.Minute) })
+	n.store = store.New(n.log, n.log.db, func() time.Time { return now().Add(time.Duration(minutes.Load()) * time.Minute) })
 	n.store.CheckVersion = func(entry []byte) error {
 		n.log.mu.Lock()
 		defer n.log.mu.Unlock()
 		return n.log.refuse(entry)
 	}
-	n.serve(n.store.Parts(), auditing(), n.log.db.Close)
+	n.serve(auditing(), n.log.db.Close)
 	require.Equal(t, 200, n.do("PUT", "/api/boards/sales", []byte(`{"title":"Sales","tiles":[]}`)).status)
 	n.log.mu.Lock()
 	old = false

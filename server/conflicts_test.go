@@ -9,6 +9,7 @@ import (
 
 	"spoor/engine"
 	"spoor/server"
+	"spoor/server/core/api"
 )
 
 // storeLate makes the outcome of the next change of a kind of document unknown. It is stored right before the change after it, as
@@ -24,7 +25,7 @@ func (n *testNode) storeLate(kind string) {
 			return nil
 		case late == nil:
 			late = bytes.Clone(entry)
-			return server.ErrUnknown
+			return api.ErrUnknown
 		}
 		l.refuse = nil
 		return l.db.Apply(l.db.AppliedIndex()+1, late).Err
@@ -76,7 +77,7 @@ func TestDocumentsCanBeChangedWhileNodesAreTooOldForConditions(t *testing.T) {
 	}
 	n := newTestNode(t, func(l *testLog) { l.refuse = checkVersion })
 	n.store.CheckVersion = checkVersion
-	n.serve(n.store.Parts(), server.Options{}, n.log.db.Close)
+	n.serve(server.Options{}, n.log.db.Close)
 	board := []byte(`{"title":"a"}`)
 	first := n.do("PUT", "/api/boards/x", board).header.Get("ETag")
 	second := n.do("PUT", "/api/boards/x", board, "If-Match", first)

@@ -180,7 +180,7 @@ func TestADestinationHearsOfEachSessionOnce(t *testing.T) {
 	view("4", "12:00:00", "/again")
 	require.NoError(t, n.srv.Shutdown(t.Context()))
 	c.set("13:00:00")
-	startOver(t, n.back, opts)
+	startOver(t, n, opts)
 	require.Contains(t, <-bodies, `"entry_page":"/again"`)
 	require.Empty(t, bodies)
 }

@@ -1,12 +1,9 @@
 package server_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +12,7 @@ import (
 	"spoor/engine"
 	"spoor/engine/erasure"
 	"spoor/server"
+	"spoor/server/access/erasures"
 )
 
 func (n *testNode) count(t *testing.T) float64 {
@@ -175,7 +173,7 @@ func TestARetentionDeletesNothingForADayAndCanBeUndone(t *testing.T) {
 		require.Equal(t, 200, r.status, "%s", r.body)
 		return r.json(t)
 	}
-	expire := func() { require.NoError(t, n.store.ExpireOnce(t.Context(), c.now())) }
+	expire := func() { require.NoError(t, erasures.OpenRetention(n.store).Expire(t.Context(), c.now())) }
 	send("a", "2026-05-01T10:00:00Z")
 	send("b", "2026-05-19T10:00:00Z")
 
@@ -251,34 +249,19 @@ func TestAClockThatJumpsAheadDoesNotExpireEvents(t *testing.T) {
 	require.Equal(t, 200, n.post("/api/events", `{"eventName":"view","userId":"u","timestamp":"2026-05-01T10:00:00Z"}`).status)
 	const retention = `{"default":90}`
 	require.Equal(t, 200, n.do("PUT", "/api/retention", []byte(retention)).status)
-	back := n.store
 	first := func() int {
-		_, cutoffs, err := back.Retention()
+		_, cutoffs, err := n.store.DB.Retention()
 		require.NoError(t, err)
 		return int(cutoffs.Default)
 	}
 	began := first()
 
-	// expire lets time pass until done reports the expected outcome.
-	expire := func(days int, done func(err error) bool) {
-		ctx, cancel := context.WithCancel(t.Context())
-		var failure atomic.Pointer[error]
-		var running sync.WaitGroup
-		running.Go(func() {
-			at := c.now().AddDate(0, 0, days)
-			back.Expire(ctx, func() time.Time { return at }, func(err error) { failure.Store(&err) })
-		})
-		require.Eventually(t, func() bool {
-			if err := failure.Load(); err != nil {
-				return done(*err)
-			}
-			return done(nil)
-		}, 10*time.Second, time.Millisecond)
-		cancel()
-		running.Wait()
+	expire := func(days int) error {
+		return erasures.OpenRetention(n.store).Expire(t.Context(), c.now().AddDate(0, 0, days))
 	}
-	expire(20, func(err error) bool { return err == nil && first() == began+20 })
-	expire(20+130, func(err error) bool { return err != nil && strings.Contains(err.Error(), "the clock says 2026-09-29") })
+	require.NoError(t, expire(20))
+	require.Equal(t, began+20, first())
+	require.ErrorContains(t, expire(20+130), "the clock says 2026-09-29")
 	require.Equal(t, began+20, first())
 	require.EqualValues(t, 1, n.count(t))
 	c.pass(150 * 24 * time.Hour)

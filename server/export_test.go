@@ -1,9 +1,11 @@
 package server
 
+import "spoor/server/delivery/export"
+
 // RouteRoles lists the routes as "METHOD PATH" with the kind of key that each needs.
 func (s *Server) RouteRoles() map[string]string {
 	roles := map[string]string{}
-	for _, rt := range s.routeTable() {
+	for _, rt := range s.Routes() {
 		roles[rt.Method+" "+rt.Path] = rt.Key.String()
 		if rt.AnyOrigin {
 			roles["OPTIONS "+rt.Path] = "open"
@@ -13,10 +15,18 @@ func (s *Server) RouteRoles() map[string]string {
 }
 
 // AuditActions returns the action of each route that the audit log records.
-func AuditActions() map[string]string {
+func (s *Server) AuditActions() map[string]string {
 	actions := map[string]string{}
-	for name, rule := range auditRules {
-		actions[name] = rule.action
+	for _, rt := range s.Routes() {
+		if rt.Audit != "" {
+			actions[rt.Method+" "+rt.Path] = rt.Audit
+		}
 	}
 	return actions
+}
+
+// WithExporter returns the options with another source of exports.
+func (o Options) WithExporter(e export.Exporter) Options {
+	o.exporter = e
+	return o
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/engine/query"
+	"spoor/engine/query/parser"
 	"spoor/server"
 )
 
@@ -131,16 +133,15 @@ func TestRequestsOfOneKeyBeforeTheLogLeaveRoomForOthers(t *testing.T) {
 
 // inTurn runs a query until the test lets it proceed.
 type inTurn struct {
-	server.Queries
 	asked   chan string
 	proceed chan struct{}
 }
 
-func (b *inTurn) Query(ctx context.Context, text string, _ server.QueryOptions) ([]byte, error) {
-	b.asked <- text
+func (b *inTurn) run(ctx context.Context, q *parser.Query, _ query.Options) (query.Result, error) {
+	b.asked <- q.Users.Of.String()
 	select {
 	case <-b.proceed:
-		return []byte(`{"kind":"users","query":""}`), nil
+		return &query.UsersResult{Common: query.Common{Kind: "users"}, Users: []string{}}, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -148,12 +149,12 @@ func (b *inTurn) Query(ctx context.Context, text string, _ server.QueryOptions) 
 
 func TestKeysTakeTurnsWithQueries(t *testing.T) {
 	back := &inTurn{asked: make(chan string, 20), proceed: make(chan struct{})}
-	n := startWith(t, server.Options{MaxQueries: 1, WaitTimeout: maxBecoming}, func(b *server.Backend) { b.Queries = back })
+	n := startWithQueries(t, server.Options{MaxQueries: 1, WaitTimeout: maxBecoming}, back.run)
 	flood, quiet := n.makeKey("", `{"kind":"read","name":"flood"}`), n.makeKey("", `{"kind":"read","name":"quiet"}`)
 	var wg sync.WaitGroup
 	ask := func(k madeKey) {
 		wg.Go(func() {
-			if r := n.post("/api/query", k.Name, "Authorization", bearer(k.Key)); r.status != 200 {
+			if r := n.post("/api/query", "users of "+k.Name, "Authorization", bearer(k.Key)); r.status != 200 {
 				t.Errorf("%s: %s", k.Name, r.body)
 			}
 		})

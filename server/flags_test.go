@@ -75,7 +75,7 @@ func TestWrongFlagsAreRefusedWithTheReason(t *testing.T) {
 		`{"rules":[{"split":[{"variant":"on","percent":60},{"variant":"off","percent":50}]}]}`:                   "at most 100 percent, not 110",
 		`{"rules":[{"experiment":"test","split":[{"variant":"on","percent":5},{"variant":"off","percent":5}]}]}`: `flag \"test\" has the experiment \"test\" already`,
 		`{"variants":[{"name":"x","value":1},{"name":"y","value":"1"}]}`:                                         "same type",
-		`{"requires":[{"flag":"b","variant":"on"}]}`:                                                             "depends on this one already",
+		`{"requires":[{"flag":"b","variant":"on"}]}`:                                                             "cannot depend on itself: a → b → a",
 		`{"requires":[{"flag":"c","variant":"on"}]}`:                                                             `unknown flag \"c\"`,
 	} {
 		r := n.do("PUT", "/api/flags/a", []byte(flag))

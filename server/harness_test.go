@@ -18,8 +18,13 @@ import (
 	"go.uber.org/goleak"
 
 	"spoor/engine"
+	"spoor/engine/query"
+	"spoor/engine/query/parser"
 	"spoor/internal/vfs"
 	"spoor/server"
+	"spoor/server/analytics/queries"
+	"spoor/server/core/api"
+	"spoor/server/core/store"
 	"spoor/server/node"
 )
 
@@ -56,7 +61,7 @@ func (l *testLog) ProposeInOrder(ctx context.Context, data []byte, prepare func(
 		select {
 		case <-l.hold:
 		case <-ctx.Done():
-			return engine.Result{}, 0, server.ErrUnknown
+			return engine.Result{}, 0, api.ErrUnknown
 		}
 	}
 	if err := l.fail.Load(); err != nil {
@@ -65,7 +70,7 @@ func (l *testLog) ProposeInOrder(ctx context.Context, data []byte, prepare func(
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.room > 0 && l.entries.Load() >= l.room {
-		return engine.Result{}, 0, server.ErrOverloaded
+		return engine.Result{}, 0, api.ErrOverloaded
 	}
 	if l.refuse != nil {
 		if err := l.refuse(data); err != nil {
@@ -85,8 +90,8 @@ func (l *testLog) Ready() error {
 	return nil
 }
 
-func (l *testLog) Cluster() server.ClusterStatus {
-	return server.ClusterStatus{Node: "n1", Role: "leader", Leader: "n1", Members: []server.Member{{ID: "n1", Voter: true}}}
+func (l *testLog) Cluster() store.ClusterStatus {
+	return store.ClusterStatus{Node: "n1", Role: "leader", Leader: "n1", Members: []store.Member{{ID: "n1", Voter: true}}}
 }
 
 func (l *testLog) Checkpoint(ctx context.Context) error {
@@ -126,8 +131,7 @@ func (c *clock) now() time.Time { return time.UnixMicro(c.micros.Load()).UTC() }
 type testNode struct {
 	t     testing.TB
 	log   *testLog
-	back  server.Backend
-	store *node.Backend // nil after startOver
+	store *store.Store
 	srv   *server.Server
 	addr  string
 	http  *http.Client
@@ -137,25 +141,25 @@ type testNode struct {
 func start(t testing.TB, opts server.Options, change ...func(*testLog)) *testNode {
 	t.Helper()
 	n := newTestNode(t, change...)
-	n.serve(n.store.Parts(), opts, n.log.db.Close)
+	n.serve(opts, n.log.db.Close)
 	return n
 }
 
-// startWith starts a server after replace has exchanged parts of its backend.
-func startWith(t testing.TB, opts server.Options, replace func(*server.Backend)) *testNode {
+// startWithQueries starts a server that runs all queries with a function.
+func startWithQueries(t testing.TB, opts server.Options, run func(context.Context, *parser.Query, query.Options) (query.Result, error)) *testNode {
 	t.Helper()
 	n := newTestNode(t)
-	back := n.store.Parts()
-	replace(&back)
-	n.serve(back, opts, n.log.db.Close)
+	opts.Queries = queries.NewRunner(n.store)
+	opts.Queries.Route = run
+	n.serve(opts, n.log.db.Close)
 	return n
 }
 
-// startOver starts another server over the backend of a first one.
-func startOver(t testing.TB, back server.Backend, opts server.Options) *testNode {
+// startOver starts another server over the log of a first one.
+func startOver(t testing.TB, first *testNode, opts server.Options) *testNode {
 	t.Helper()
-	n := &testNode{t: t}
-	n.serve(back, opts, func() error { return nil })
+	n := &testNode{t: t, log: first.log, store: storeOver(first.log)}
+	n.serve(opts, func() error { return nil })
 	return n
 }
 
@@ -167,18 +171,20 @@ func newTestNode(t testing.TB, change ...func(*testLog)) *testNode {
 	for _, f := range change {
 		f(n.log)
 	}
-	n.store = node.NewBackend(n.log, db, now)
+	n.store = store.New(n.log, db, now)
 	return n
 }
 
-func (n *testNode) serve(back server.Backend, opts server.Options, closeStore func() error) {
+func (n *testNode) serve(opts server.Options, closeStore func() error) {
 	t := n.t
 	t.Helper()
 	if opts.Now == nil {
 		opts.Now = now
 	}
-	n.back = back
-	n.srv = server.New(back, opts)
+	if opts.Maintenance == nil {
+		opts.Maintenance = node.NewMaintenance(n.store)
+	}
+	n.srv = server.New(n.store, opts)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	n.addr = ln.Addr().String()
@@ -271,3 +277,6 @@ func (r reply) json(t testing.TB) map[string]any {
 	require.NoError(t, json.Unmarshal(r.body, &v), "%s", r.body)
 	return v
 }
+
+// storeOver returns another store for a log, as another process would have.
+func storeOver(l *testLog) *store.Store { return store.New(l, l.db, now) }

@@ -102,7 +102,7 @@ func TestAQueryEndsWhenItsClientWithTLSLeaves(t *testing.T) {
 	}
 	opts, _, client := secured(t, server.Options{QueryTimeout: time.Hour})
 	back := &slow{began: make(chan struct{}), ended: make(chan struct{}, 1)}
-	n := startWith(t, opts, func(b *server.Backend) { b.Queries = back })
+	n := startWithQueries(t, opts, back.run)
 	ctx, leave := context.WithCancel(t.Context())
 	request, err := http.NewRequestWithContext(ctx, "GET", "https://"+n.addr+"/api/query?q=sessions", nil)
 	require.NoError(t, err)

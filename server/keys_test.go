@@ -14,8 +14,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/engine"
 	"spoor/server"
 	"spoor/server/core/auth"
+	"spoor/server/core/store"
 	"spoor/server/ingestion/compat"
 	"spoor/server/ingestion/compat/segment"
 )
@@ -190,28 +192,25 @@ func TestConcurrentRotationsKeepTwoKeysPerName(t *testing.T) {
 	}
 }
 
-type documentStore = server.Documents
-
-// racing calls first just before a document is committed, as if another node were faster.
+// racing calls first just before an entry is committed, as if another node were faster.
 type racing struct {
-	documentStore
+	*testLog
 	first func()
 }
 
-func (r *racing) PutDocument(ctx context.Context, kind, name string, value []byte) (uint64, error) {
+func (r *racing) Propose(ctx context.Context, entry []byte) (engine.Result, uint64, error) {
 	if f := r.first; f != nil {
 		r.first = nil
 		f()
 	}
-	return r.documentStore.PutDocument(ctx, kind, name, value)
+	return r.testLog.Propose(ctx, entry)
 }
 
 func TestOfTwoConcurrentKeysTheFirstInTheLogWins(t *testing.T) {
 	other := start(t, server.Options{})
-	race := &racing{documentStore: other.back.Documents}
-	back := other.back
-	back.Documents = race
-	n := startOver(t, back, server.Options{})
+	race := &racing{testLog: other.log}
+	n := &testNode{t: t, store: store.New(race, other.log.db, now)}
+	n.serve(server.Options{}, func() error { return nil })
 	var theirs madeKey
 	race.first = func() { theirs = other.makeKey("", `{"kind":"write","source":"web"}`) }
 	r := n.post("/api/keys", `{"kind":"write","source":"web"}`)

@@ -17,6 +17,7 @@ import (
 	"spoor/cluster/datadir"
 	"spoor/engine"
 	"spoor/server"
+	"spoor/server/operations"
 )
 
 // lastLine decodes the last line of a progress stream.
@@ -83,7 +84,7 @@ func TestABackupWithoutADirectoryOrWithAPathIsRefused(t *testing.T) {
 
 // slowBackend runs a backup until the test ends it.
 type slowBackend struct {
-	server.Maintenance
+	operations.Maintenance
 	begun chan string
 	end   chan error
 }
@@ -101,7 +102,7 @@ func (b *slowBackend) Backup(ctx context.Context, name string, progress engine.P
 
 func TestABackupReportsProgressAndRunsAlone(t *testing.T) {
 	b := &slowBackend{begun: make(chan string), end: make(chan error)}
-	n := startWith(t, server.Options{}, func(parts *server.Backend) { parts.Maintenance = b })
+	n := start(t, server.Options{Maintenance: b})
 	for _, outcome := range []error{nil, errors.New("the disk is gone"), engine.ErrOtherBackup} {
 		begun := make(chan struct{})
 		go func() {
@@ -144,7 +145,7 @@ func TestABackupReportsProgressAndRunsAlone(t *testing.T) {
 
 // failingChecks fails at once.
 type failingChecks struct {
-	server.Checks
+	operations.Maintenance
 	err error
 }
 
@@ -154,7 +155,7 @@ func (b *failingChecks) Verify(context.Context, engine.Progress) (*datadir.Repor
 
 func TestAnOperationThatFailsAtOnceNamesTheFile(t *testing.T) {
 	checks := &failingChecks{err: fmt.Errorf("%w: 00000007.seg: checksum", engine.ErrDamaged)}
-	n := startWith(t, server.Options{}, func(b *server.Backend) { b.Checks = checks })
+	n := start(t, server.Options{Maintenance: checks})
 	r := n.post("/api/admin/verify", "")
 	require.Equal(t, 500, r.status)
 	require.Equal(t, "damaged", r.errorCode(t))

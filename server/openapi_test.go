@@ -20,6 +20,7 @@ import (
 	"spoor/cluster/datadir"
 	"spoor/server"
 	"spoor/server/core/api"
+	"spoor/server/node"
 	"spoor/server/web"
 )
 
@@ -226,8 +227,10 @@ func TestEveryExampleOfTheDescriptionMatchesItsSchema(t *testing.T) {
 }
 
 func TestTheResultOfABackupMatchesTheDescription(t *testing.T) {
-	n := start(t, server.Options{})
-	n.store.KeepBackups(datadir.Backups{Dir: t.TempDir()}, time.Hour, slog.New(slog.DiscardHandler))
+	n := newTestNode(t)
+	files := node.NewMaintenance(n.store)
+	files.KeepBackups(datadir.Backups{Dir: t.TempDir()}, time.Hour, slog.New(slog.DiscardHandler))
+	n.serve(server.Options{Maintenance: files}, n.log.db.Close)
 	require.Equal(t, 200, n.post("/api/events", event(1)).status)
 	r := n.post("/api/admin/backup", `{"name":"nightly"}`)
 	require.Equal(t, 200, r.status, "%s", r.body)

@@ -13,17 +13,22 @@ import (
 	"spoor/engine/event"
 	"spoor/internal/vfs"
 	"spoor/server/access/members"
+	"spoor/server/access/projects"
 	"spoor/server/analytics/metrics"
+	"spoor/server/analytics/queries"
+	"spoor/server/archive"
 	"spoor/server/archive/exports"
 	"spoor/server/core/audit"
 	"spoor/server/core/auth"
 	"spoor/server/core/health"
 	"spoor/server/core/jobs"
 	"spoor/server/core/routing"
+	"spoor/server/delivery/export"
 	"spoor/server/delivery/notify"
 	"spoor/server/ingestion/compat"
 	"spoor/server/ingestion/governance"
 	"spoor/server/ingestion/governance/enrich"
+	"spoor/server/operations"
 	"spoor/server/web"
 )
 
@@ -33,7 +38,7 @@ type Options struct {
 	// Keys are the keys of the command line. New adds those in the log.
 	Keys *auth.Keyring
 	// Projects are the other projects of this server; nil: there can be none.
-	Projects Projects
+	Projects projects.Runner
 	// Project and Members are set in those: the name of the project, and the members of the server with their roles there.
 	Project string
 	Members *members.Members
@@ -58,11 +63,16 @@ type Options struct {
 	Script    *web.SDKScript      // the SDK for websites; nil: not served
 	Countries *enrich.Countries   // finds the country of an address; nil: no countries
 	Lateness  governance.Lateness // what to do with late events
-	Archive   Archive             // the Parquet archive, if there is one
+	Archive   *archive.Archive    // the Parquet archive, if there is one
 	Exports   *exports.Exports    // the exports of that archive
 	Jobs      *jobs.Jobs          // list of long work; default: a new one
 	FS        vfs.FS              // for ImportDir; default: the operating system's
 	ImportDir string              // for files that are imported in the dashboard; "": no such imports
+
+	// Queries runs the queries; default: a new runner for the store.
+	Queries *queries.Runner
+	// Maintenance works on the files of the node. Required, except for a collector.
+	Maintenance operations.Maintenance
 
 	Audit *audit.Options // nil: there is no audit log
 
@@ -97,6 +107,8 @@ type Options struct {
 	Now     func() time.Time
 	Elapsed func() time.Duration // a monotonic clock for rates; default: the system's
 	Random  io.Reader            // for keys and sessions; default: crypto/rand
+
+	exporter export.Exporter // for tests; default: the events of the store
 }
 
 func (o *Options) setDefaults() {

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
+	"spoor/server/core/api"
 )
 
 func TestTooManyRequestsBeforeTheLogAreRefusedWithRetryAfter(t *testing.T) {
@@ -85,13 +86,13 @@ func TestErrorsOfTheLogHaveTheirOwnResponses(t *testing.T) {
 		status int
 		code   string
 	}{
-		server.ErrNotLeader:  {503, "not_leader"},
-		server.ErrOverloaded: {503, "overloaded"},
-		server.ErrUnknown:    {503, "unknown"},
-		server.ErrTooLarge:   {413, "too_large"},
-		server.ErrDiskFull:   {507, "disk_full"},
-		server.ErrOldNodes:   {503, "old_nodes"},
-		io.ErrClosedPipe:     {500, "internal"},
+		api.ErrNotLeader:  {503, "not_leader"},
+		api.ErrOverloaded: {503, "overloaded"},
+		api.ErrUnknown:    {503, "unknown"},
+		api.ErrTooLarge:   {413, "too_large"},
+		api.ErrDiskFull:   {507, "disk_full"},
+		api.ErrOldNodes:   {503, "old_nodes"},
+		io.ErrClosedPipe:  {500, "internal"},
 	} {
 		err = fmt.Errorf("propose: %w", err)
 		n.log.fail.Store(&err)
@@ -133,10 +134,10 @@ func TestShutdownWaitsForAcceptedEvents(t *testing.T) {
 
 func TestShutdownCancelsLongQueries(t *testing.T) {
 	f := &failing{ended: make(chan error, 2), wait: true}
-	n := startWith(t, server.Options{}, f.replace)
+	n := startWithQueries(t, server.Options{}.WithExporter(f), f.run)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for path, body := range map[string]string{"/api/query": "x", "/api/events/export": ""} {
+	for path, body := range map[string]string{"/api/query": "count a", "/api/events/export": ""} {
 		wg.Go(func() {
 			if r := n.post(path, body); r.status != 503 || r.errorCode(t) != "shutting_down" {
 				t.Errorf("%s was answered with %d", path, r.status)

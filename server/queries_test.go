@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/engine/query"
+	"spoor/engine/query/parser"
 	"spoor/server"
 )
 
@@ -112,11 +114,10 @@ func TestTheCatalogListsEventsAndTheirFields(t *testing.T) {
 
 // slow runs a query until its client has left.
 type slow struct {
-	server.Queries
 	began, ended chan struct{}
 }
 
-func (s *slow) Query(ctx context.Context, _ string, _ server.QueryOptions) ([]byte, error) {
+func (s *slow) run(ctx context.Context, _ *parser.Query, _ query.Options) (query.Result, error) {
 	s.began <- struct{}{}
 	<-ctx.Done()
 	s.ended <- struct{}{}
@@ -125,7 +126,7 @@ func (s *slow) Query(ctx context.Context, _ string, _ server.QueryOptions) ([]by
 
 func TestAQueryEndsWhenItsClientLeaves(t *testing.T) {
 	back := &slow{began: make(chan struct{}), ended: make(chan struct{}, 1)}
-	n := startWith(t, server.Options{QueryTimeout: time.Hour}, func(b *server.Backend) { b.Queries = back })
+	n := startWithQueries(t, server.Options{QueryTimeout: time.Hour}, back.run)
 	ctx, leave := context.WithCancel(context.Background())
 	req, err := http.NewRequestWithContext(ctx, "GET", "http://"+n.addr+"/api/query?q=sessions", nil)
 	require.NoError(t, err)

@@ -21,6 +21,9 @@ import (
 
 	"spoor/server"
 	"spoor/server/analytics/metrics"
+	"spoor/server/analytics/queries"
+	"spoor/server/core/docstore"
+	"spoor/server/core/store"
 )
 
 // prometheus takes remote writes as Prometheus does: it refuses a whole request if a sample is not newer than the last one
@@ -108,17 +111,15 @@ func (p *prometheus) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// forgetful is a store that sometimes ends before it has stored a position.
-type forgetful struct {
-	metrics.Store
-	random *rand.Rand
-}
-
-func (s forgetful) PutDocument(ctx context.Context, kind, name string, value []byte) (uint64, error) {
-	if s.random.IntN(3) == 0 {
-		return 0, errors.New("the leader ended")
-	}
-	return s.Store.PutDocument(ctx, kind, name, value)
+// forgetful returns documents whose leader sometimes ends before it has stored a position.
+func forgetful(s *store.Store, random *rand.Rand) *docstore.Store {
+	return docstore.New(s.DB, func(ctx context.Context, change docstore.Change) (uint64, error) {
+		if random.IntN(3) == 0 {
+			return 0, errors.New("the leader ended")
+		}
+		_, index, err := s.Propose(ctx, change.Entry())
+		return index, err
+	})
 }
 
 func TestRemoteWriteHasEachWindowOnceWhateverHappensToLeaders(t *testing.T) {
@@ -140,7 +141,7 @@ func TestRemoteWriteHasEachWindowOnceWhateverHappensToLeaders(t *testing.T) {
 		}
 		want[c.now().Truncate(time.Minute).Add(time.Minute).UnixMilli()] = float64(orders)
 		p.down = random.IntN(4) == 0
-		leader := metrics.New(forgetful{n.back.Metrics, random}).NewRemoteWriter(metrics.RemoteOptions{
+		leader := metrics.New(forgetful(n.store, random), queries.NewRunner(n.store)).NewRemoteWriter(metrics.RemoteOptions{
 			Remote: metrics.Remote{URL: receiver.URL, Token: "secret"}, Project: "shop", Log: slog.New(slog.DiscardHandler), Now: c.now,
 		})
 		for range random.IntN(3) {
@@ -149,7 +150,7 @@ func TestRemoteWriteHasEachWindowOnceWhateverHappensToLeaders(t *testing.T) {
 	}
 	c.set("11:01:00")
 	p.down = false
-	leader := metrics.New(n.back.Metrics).NewRemoteWriter(metrics.RemoteOptions{
+	leader := metrics.New(n.store.Documents, queries.NewRunner(n.store)).NewRemoteWriter(metrics.RemoteOptions{
 		Remote: metrics.Remote{URL: receiver.URL, Token: "secret"}, Project: "shop", Log: slog.New(slog.DiscardHandler), Now: c.now,
 	})
 	require.NoError(t, leader.SendDue(t.Context()))

@@ -54,8 +54,8 @@ func ReadRecord(value []byte) (*Record, error) {
 	return r, nil
 }
 
-// Append encodes the document and drops versions that do not fit.
-func (r *Record) Append(dst []byte) ([]byte, error) {
+// Trim drops the oldest versions that do not fit in a document.
+func (r *Record) Trim() {
 	size := 0
 	for i := len(r.Versions) - 1; i >= 0; i-- {
 		size += len(r.Versions[i].Schema) + 100
@@ -64,8 +64,6 @@ func (r *Record) Append(dst []byte) ([]byte, error) {
 			break
 		}
 	}
-	value, err := json.Marshal(r)
-	return append(dst, value...), err
 }
 
 // Last returns the current version, or nil.

@@ -130,7 +130,7 @@ func layers() (names []string) {
 }
 
 // testCode are packages that only tests may import, and that may import each other.
-var testCode = []string{"internal/testenv", "engine/query/oracle", "engine/query/querytest", "engine/objstore/objstoretest", "server/delivery/kafka/kafkatest", "server/ingestion/collect/collecttest", "tools/trials"}
+var testCode = []string{"internal/testenv", "engine/query/oracle", "engine/query/querytest", "engine/objstore/objstoretest", "server/core/docstore/docstoretest", "server/delivery/kafka/kafkatest", "server/ingestion/collect/collecttest", "tools/trials"}
 
 func testOnly(dir string) bool {
 	return slices.ContainsFunc(testCode, func(t string) bool { return dir == t || strings.HasPrefix(dir, t+"/") })

@@ -18,6 +18,8 @@ import (
 	"spoor/segment"
 	"spoor/server/archive/lakehouse"
 	"spoor/server/archive/parquet"
+	"spoor/server/core/store"
+	"spoor/server/core/tasks"
 )
 
 // Options configure an Archive. Zero values have defaults.
@@ -27,8 +29,8 @@ type Options struct {
 	// Restored is called if the archive has a log index that the store has not applied. If the store is not merely catching up, it was
 	// restored from a backup, and must get another id: later, nothing would tell its lost events from deleted ones. It can be nil.
 	Restored func(ctx context.Context, index uint64) error
-	// Governs gives access to the settings of the store. If nil, the archive does not contain them.
-	Governs Governs
+	// Settings has the documents, dead letters and retention. If nil, the archive does not contain them.
+	Settings *store.Store
 	// Erasures returns the applied deletions. If nil, all files are compared after each deletion.
 	Erasures func() ([]erasure.Record, error)
 	// Leads reports whether this node is the leader; only the leader writes.
@@ -150,26 +152,15 @@ func New(store objstore.Store, events Events, opts Options) *Archive {
 
 // Run writes the archive until ctx is canceled. Failures are logged, shown by Status and retried.
 func (t *Archive) Run(ctx context.Context) {
-	pause := t.opts.Every
-	for {
-		err := t.Round(ctx)
-		switch {
-		case ctx.Err() != nil:
-			return
-		case err != nil:
-			t.opts.Logger.Error("cannot write the archive; retrying", "place", t.store.String(), "error", err)
-			pause = min(2*pause, maxBackoff)
-		case !t.leading():
-			pause = min(t.opts.Every, followEvery)
-		default:
-			pause = t.opts.Every
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
+	round := func(ctx context.Context) error {
+		for {
+			if err := t.Round(ctx); err != nil || t.leading() || ctx.Err() != nil {
+				return err
+			}
+			tasks.Sleep(ctx, min(t.opts.Every, followEvery)) // a new leader begins soon
 		}
 	}
+	tasks.Repeat(ctx, t.opts.Logger.With("place", t.store.String()), tasks.Job{Name: "write the archive", Every: t.opts.Every, MaxPause: maxBackoff, Run: round})
 }
 
 // Round does what is due. Run and tests call it.

@@ -102,10 +102,10 @@ type refusedIDs map[string]map[[16]byte]bool
 
 func (t *Archive) refusedIDs() refusedIDs {
 	ids := refusedIDs{}
-	if t.opts.Governs == nil {
+	if t.opts.Settings == nil {
 		return ids
 	}
-	for _, r := range t.opts.Governs.Refusals() {
+	for _, r := range t.opts.Settings.DB.Refusals() {
 		ids[string(r.Secret)] = map[[16]byte]bool{}
 		for _, h := range r.Hashes {
 			ids[string(r.Secret)][h] = true

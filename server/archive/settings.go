@@ -12,25 +12,11 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"spoor/engine"
 	"spoor/engine/deadletter"
-	"spoor/engine/erasure"
 	"spoor/engine/objstore"
-	"spoor/engine/person"
 	"spoor/server/archive/metadata"
+	"spoor/server/core/store"
 )
-
-// Governs gives access to the settings of a store.
-type Governs interface {
-	// DocumentsIndex returns the log index of the last change of a document.
-	DocumentsIndex() uint64
-	// GoverningDocuments returns the documents of a kind, sorted by name.
-	GoverningDocuments(kind string) []engine.Document
-	Refusals() []person.RefusedIDs
-	RefusedCount() int
-	Retention() (erasure.Retention, erasure.Cutoffs, error)
-	Letters() *deadletter.Store
-}
 
 // lettersEvery is how often the file of dead letters is written if nothing was deleted, because it
 // is always written as a whole. Everything else is small and checked in every round: after a
@@ -115,7 +101,7 @@ const (
 
 // writeGovernance writes changed settings.
 func (t *Archive) writeGovernance(ctx context.Context, erasing bool) error {
-	if t.opts.Governs == nil {
+	if t.opts.Settings == nil {
 		return nil
 	}
 	view, err := t.events.View() // later reads see at least this state
@@ -124,23 +110,23 @@ func (t *Archive) writeGovernance(ctx context.Context, erasing bool) error {
 	}
 	through, erasures := view.AppliedIndex, view.Erasures()
 	view.Release()
-	if err := t.writeGoverned(ctx, t.opts.Governs, through, erasures, erasing); err != nil {
+	if err := t.writeGoverned(ctx, t.opts.Settings, through, erasures, erasing); err != nil {
 		return fmt.Errorf("write settings to the archive: %w", err)
 	}
 	return nil
 }
 
-func (t *Archive) writeGoverned(ctx context.Context, from Governs, through, erasures uint64, erasing bool) error {
+func (t *Archive) writeGoverned(ctx context.Context, from *store.Store, through, erasures uint64, erasing bool) error {
 	have := &t.governed
 	if have.Through > through {
 		return fmt.Errorf("it has log index %d, but the store has %d: %w", have.Through, through, ErrOlder)
 	}
 	now := t.opts.Now()
 	next := governed{
-		Governance: have.Governance, version: have.version, known: true, documents: from.DocumentsIndex(),
-		refused: from.RefusedCount(), letters: have.letters, retention: have.retention,
+		Governance: have.Governance, version: have.version, known: true, documents: from.Documents.Index(),
+		refused: from.DB.RefusedCount(), letters: have.letters, retention: have.retention,
 	}
-	rules, cutoffs, err := from.Retention()
+	rules, cutoffs, err := from.DB.Retention()
 	if err != nil {
 		return err
 	}
@@ -150,24 +136,22 @@ func (t *Archive) writeGoverned(ctx context.Context, from Governs, through, eras
 	at, err := time.Parse(time.RFC3339, have.LettersAt)
 	mayLetters := all || err != nil || now.Sub(at) >= lettersEvery || now.Before(at)
 	if mayLetters {
-		next.letters = sumOfLetters(from.Letters())
+		next.letters = sumOfLetters(from.DB.DeadLetters())
 	}
 	changed := all || next.documents != have.documents || next.refused != have.refused ||
 		next.retention != have.retention
 	if changed {
 		if next.Documents, err = t.part(ctx, "documents-", ".ndjson", func(w io.Writer) (int64, error) {
-			var docs []metadata.Document
-			for _, kind := range metadata.Kinds {
-				for _, d := range from.GoverningDocuments(kind) {
-					docs = append(docs, metadata.Document{Kind: d.Kind, Name: d.Name, Value: string(d.Value)})
-				}
+			docs, err := from.Documents.Archive(t.opts.Keys != nil)
+			if err != nil {
+				return 0, err
 			}
 			return metadata.WriteDocuments(w, docs)
 		}, have.Documents); err != nil {
 			return err
 		}
 		if next.Refused, err = t.part(ctx, "refused-", ".ndjson", func(w io.Writer) (int64, error) {
-			return metadata.WriteRefused(w, from.Refusals())
+			return metadata.WriteRefused(w, from.DB.Refusals())
 		}, have.Refused); err != nil {
 			return err
 		}
@@ -178,7 +162,7 @@ func (t *Archive) writeGoverned(ctx context.Context, from Governs, through, eras
 			if err != nil {
 				return 0, err
 			}
-			rows, err = metadata.WriteLetters(z, from.Letters())
+			rows, err = metadata.WriteLetters(z, from.DB.DeadLetters())
 			return rows, errors.Join(err, z.Close())
 		}, have.Letters); err != nil {
 			return err
@@ -266,7 +250,7 @@ func (t *Archive) part(ctx context.Context, name, suffix string, write func(io.W
 // the other one rejected. Otherwise they would be lost.
 func (t *Archive) governsAlready(ctx context.Context) error {
 	g, err := ReadGovernance(ctx, t.store)
-	if err != nil || g == nil || g.Refused.Rows == 0 || t.opts.Governs == nil {
+	if err != nil || g == nil || g.Refused.Rows == 0 || t.opts.Settings == nil {
 		return err
 	}
 	known := t.refusedIDs()

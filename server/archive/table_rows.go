@@ -84,10 +84,10 @@ func (u *tableUpdate) people(ctx context.Context) error {
 }
 
 func (u *tableUpdate) deadLetters(ctx context.Context) error {
-	if u.opts.Governs == nil {
+	if u.opts.Settings == nil {
 		return nil
 	}
-	letters := u.opts.Governs.Letters()
+	letters := u.opts.Settings.DB.DeadLetters()
 	return u.whole(ctx, u.source(sumOfLetters(letters), u.view.Erasures()), func(w io.Writer) (rows int64, err error) {
 		table := u.opts.Keys.Parquet().NewTable(w, u.spec.Columns)
 		readErr := letters.Each(func(l *deadletter.Letter) {

@@ -17,18 +17,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/engine"
-
-	"spoor/engine/deadletter"
 	"spoor/engine/erasure"
 	"spoor/engine/event"
+	"spoor/engine/objstore"
 	"spoor/engine/person"
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
-
-	"spoor/engine/objstore"
+	"spoor/server/analytics/boards"
+	"spoor/server/analytics/queries"
 	"spoor/server/archive"
 	"spoor/server/archive/lakehouse"
 	"spoor/server/archive/parquet"
+	"spoor/server/core/docstore"
+	"spoor/server/core/store"
 )
 
 // world is a store, its Parquet archive, a clock, and what was sent.
@@ -51,30 +52,17 @@ func (w *world) Rows(ctx context.Context, view *engine.View, q *parser.Query, yi
 	return w.query.Rows(ctx, view, q, yield)
 }
 
-// What governs the store is its own.
-func (w *world) DocumentsIndex() uint64 { return w.db.DocumentsIndex() }
-
-func (w *world) GoverningDocuments(kind string) []engine.Document { return w.db.Documents(kind) }
-
-func (w *world) Refusals() []person.RefusedIDs { return w.db.Refusals() }
-
-func (w *world) RefusedCount() int { return w.db.RefusedCount() }
-
-func (w *world) Retention() (erasure.Retention, erasure.Cutoffs, error) { return w.db.Retention() }
-
-func (w *world) Letters() *deadletter.Store { return w.db.DeadLetters() }
-
 var day0 = time.Date(2026, 5, 1, 0, 0, 0, 0, time.UTC)
 
 func newWorld(t testing.TB, store objstore.Store) *world {
 	t.Helper()
 	w := &world{t: t, store: store, now: day0, sent: map[string]string{}, from: map[string]string{}}
-	w.openStore()
 	w.opts = archive.Options{
-		Store: func(context.Context) (string, error) { return "store-1", nil }, Governs: w, Erasures: func() ([]erasure.Record, error) { return w.db.Erasures() },
+		Store: func(context.Context) (string, error) { return "store-1", nil }, Erasures: func() ([]erasure.Record, error) { return w.db.Erasures() },
 		Dir: filepath.Join(t.TempDir(), "shop"), Delay: time.Hour, EraseWithin: 2 * time.Hour, MinRows: 20,
 		Now: func() time.Time { return w.now }, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	}
+	w.openStore()
 	w.tier = archive.New(store, w, w.opts)
 	return w
 }
@@ -85,6 +73,10 @@ func (w *world) openStore() {
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() { _ = db.Close() })
 	w.db = db
+	w.opts.Settings = store.New(nil, db, time.Now)
+	docstore.Open(w.opts.Settings.Documents, &docstore.Secrets)
+	docstore.Open(w.opts.Settings.Documents, &queries.SavedQueries)
+	docstore.Open(w.opts.Settings.Documents, &boards.Boards)
 	w.query = query.New(db, query.Limits{}, func() time.Time { return w.now })
 }
 

@@ -62,7 +62,7 @@ func (n *Node) removeAbandoned(ctx context.Context) {
 		Grace: within / 2,
 	}
 	hasLeft := func(id string) bool { // only the leader is sure to know the members
-		return n.backend.Leads() && !slices.ContainsFunc(n.raft.Status().Nodes, func(m cluster.Member) bool { return m.ID == id })
+		return n.store.Leads() && !slices.ContainsFunc(n.raft.Status().Nodes, func(m cluster.Member) bool { return m.ID == id })
 	}
 	tick := time.NewTicker(claimEvery)
 	defer tick.Stop()

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -13,10 +12,13 @@ import (
 	"spoor/engine/objstore"
 	"spoor/internal/encrypted"
 	"spoor/internal/vfs"
+	"spoor/server/analytics/queries"
 	"spoor/server/archive"
 	"spoor/server/archive/engines"
 	"spoor/server/archive/exports"
+	"spoor/server/core/docstore"
 	"spoor/server/core/jobs"
+	"spoor/server/delivery/export"
 )
 
 // ArchiveConfig configures the Parquet archive, and the segments that are moved to object storage.
@@ -65,18 +67,20 @@ func (c *ArchiveConfig) ofProject(name string) (ArchiveConfig, error) {
 }
 
 // open returns nil without an archive.
-func (c *ArchiveConfig) open(node Config, fsys vfs.FS, back *Backend) *archiveWriter {
+func (c *ArchiveConfig) open(node Config, fsys vfs.FS, runner *queries.Runner) *archiveWriter {
 	if c.Store == nil {
 		return nil
 	}
 	w := &archiveWriter{jobs: jobs.New(time.Now)}
-	w.archive = archive.New(c.Store, back, archive.Options{
+	from, events := runner.Store, export.NewEvents(runner)
+	identity := storeIdentity{docstore.Open(from.Documents, &storeIDSpec)}
+	w.archive = archive.New(c.Store, events, archive.Options{
 		FS:          fsys,
-		Store:       back.storeID,
-		Restored:    back.replaceStoreID,
-		Governs:     back,
-		Erasures:    back.Erasures,
-		Leads:       back.Leads,
+		Store:       identity.get,
+		Restored:    identity.replace,
+		Settings:    from,
+		Erasures:    from.DB.Erasures,
+		Leads:       from.Leads,
 		Dir:         filepath.Join(node.DataDir, archiveWorkDir),
 		Interval:    c.Interval,
 		Delay:       c.Delay,
@@ -85,33 +89,27 @@ func (c *ArchiveConfig) open(node Config, fsys vfs.FS, back *Backend) *archiveWr
 		Keys:        c.Keys,
 		Logger:      node.Logger,
 	})
-	w.exports = exports.New(c.Store, back, exports.Options{
+	w.exports = exports.New(c.Store, from, events, exports.Options{
 		FS:          fsys,
-		Mine:        func() bool { return back.Leads() && w.archive.Healthy() },
-		Leads:       back.Leads,
+		Mine:        func() bool { return from.Leads() && w.archive.Healthy() },
+		Leads:       from.Leads,
 		Jobs:        w.jobs,
 		Dir:         filepath.Join(node.DataDir, exportsWorkDir),
 		EraseWithin: node.EraseWithin,
 		Logger:      node.Logger,
 	})
-	back.router = &engines.Router{
-		Store: back.db, Native: back.query, Archive: w.archive, Files: c.Store, Endpoint: c.Endpoint, Now: back.now, Logger: node.Logger,
+	router := &engines.Router{
+		Store: from.DB, Native: runner.Engine, Archive: w.archive, Files: c.Store, Endpoint: c.Endpoint, Now: from.Now, Logger: node.Logger,
 	}
 	dir := filepath.Join(node.DataDir, enginesWorkDir)
 	if err := os.RemoveAll(dir); err != nil { // left by a crash
 		node.Logger.Warn("cannot delete temporary files", "error", err)
 	}
 	if _, isEncrypted := fsys.(*encrypted.FS); !isEncrypted && c.Keys == nil {
-		back.router.Dir = dir
+		router.Dir = dir
 	}
+	runner.Route = router.Run
 	return w
-}
-
-func (w *archiveWriter) run(ctx context.Context) {
-	var running sync.WaitGroup
-	running.Go(func() { w.exports.Run(ctx) })
-	w.archive.Run(ctx)
-	running.Wait()
 }
 
 // offloadOptions lets the engine move segments to object storage, encrypted like fsys. A day is moved only after it was sealed in the archive.
@@ -138,34 +136,36 @@ func (c *ArchiveConfig) offloadOptions(fsys vfs.FS) objstore.OffloadOptions {
 	return objstore.OffloadOptions{Store: store, CacheBytes: c.CacheBytes, Held: isArchived}
 }
 
-// The document with the ID of the store, which all of its nodes share.
-const (
-	storeIDKind = "rawtier"
-	storeIDName = "store"
-)
-
-// storeID returns the ID of the store. The first leader with an archive creates it.
-func (b *Backend) storeID(ctx context.Context) (string, error) {
-	if d, ok := b.Document(storeIDKind, storeIDName); ok {
-		return string(d.Value), nil
-	}
-	if _, err := b.PutDocument(ctx, storeIDKind, storeIDName, []byte(uuid.NewString())); err != nil {
-		return "", fmt.Errorf("create the ID of the store: %w", err)
-	}
-	d, _ := b.Document(storeIDKind, storeIDName)
-	return string(d.Value), nil
+// storeIDSpec has the ID of the store, which all of its nodes share. A rebuilt server is another store.
+var storeIDSpec = docstore.Spec[[]byte]{
+	Kind: "rawtier", Noun: "ID of the store", Limits: docstore.Limits{Documents: 1, Bytes: 100},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildNone,
 }
 
-// replaceStoreID gives the store another ID if its log has not reached an index.
-func (b *Backend) replaceStoreID(ctx context.Context, index uint64) error {
-	id, err := b.storeID(ctx)
+const storeIDName = "store"
+
+// storeIdentity tells the archive which store writes to it.
+type storeIdentity struct{ ids *docstore.Collection[[]byte] }
+
+// get returns the ID of the store. The first leader with an archive creates it.
+func (s storeIdentity) get(ctx context.Context) (string, error) {
+	id, err := s.ids.GetOrCreate(ctx, storeIDName, func() ([]byte, error) { return []byte(uuid.NewString()), nil })
+	if err != nil {
+		return "", fmt.Errorf("create the ID of the store: %w", err)
+	}
+	return string(id), nil
+}
+
+// replace gives the store another ID if its log has not reached an index.
+func (s storeIdentity) replace(ctx context.Context, index uint64) error {
+	id, err := s.get(ctx)
 	if err != nil {
 		return err
 	}
 	// A new leader may not have applied its whole log yet. A new entry comes after all of it.
-	next, err := b.PutDocument(ctx, storeIDKind, storeIDName, []byte(id))
+	next, err := s.ids.Put(ctx, storeIDName, new([]byte(id)))
 	if err == nil && next <= index {
-		_, err = b.PutDocument(ctx, storeIDKind, storeIDName, []byte(uuid.NewString()))
+		_, err = s.ids.Put(ctx, storeIDName, new([]byte(uuid.NewString())))
 	}
 	return err
 }

@@ -26,5 +26,5 @@ func (p *projects) backUp(ctx context.Context, project, backup string, progress 
 	if index, err := n.raft.ReadIndex(wait); err == nil { // without a leader, a backup of what is here is better than none
 		_ = n.raft.WaitApplied(wait, index)
 	}
-	return n.backend.backups.write(ctx, datadir.PartName(backup), progress)
+	return n.maintenance.backups.write(ctx, datadir.PartName(backup), progress)
 }

@@ -16,10 +16,9 @@ import (
 	"spoor/engine/erasure/journal"
 	"spoor/internal/encrypted"
 	"spoor/internal/vfs"
-	"spoor/server/access/privacy"
-	"spoor/server/core/api"
+	"spoor/server/core/docstore"
 	"spoor/server/core/health"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/tasks"
 )
 
 const (
@@ -33,7 +32,7 @@ const (
 
 // backupErasures removes the data of deletions from the files of the backups in BackupDir.
 type backupErasures struct {
-	back   *Backend
+	back   *Maintenance
 	files  datadir.Backups
 	within time.Duration // see Config.EraseWithin
 	log    *slog.Logger
@@ -69,7 +68,7 @@ type erasingBackup struct {
 	done chan struct{}
 }
 
-func newBackupErasures(back *Backend, files datadir.Backups, within time.Duration, log *slog.Logger) *backupErasures {
+func newBackupErasures(back *Maintenance, files datadir.Backups, within time.Duration, log *slog.Logger) *backupErasures {
 	e := &backupErasures{back: back, files: files, within: cmp.Or(within, 24*time.Hour), log: log, written: map[string]bool{}}
 	e.look()
 	return e
@@ -82,20 +81,9 @@ func (e *backupErasures) look() {
 	}
 }
 
-// run removes data from backups until ctx ends.
-func (e *backupErasures) run(ctx context.Context) {
-	ticker := time.NewTicker(min(backupsEvery, e.within/backupShare))
-	defer ticker.Stop()
-	for {
-		if err := e.erase(ctx, false); err != nil && ctx.Err() == nil {
-			e.log.Error("cannot delete from backups; trying again", "error", err)
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+// job returns the job that removes data from backups.
+func (e *backupErasures) job() tasks.Job {
+	return tasks.Job{Name: "delete from backups", Every: min(backupsEvery, e.within/backupShare), Run: func(ctx context.Context) error { return e.erase(ctx, false) }}
 }
 
 // erase brings all backups up to date that are due, or all with now. The error is that of the first backup that failed.
@@ -141,8 +129,8 @@ func (e *backupErasures) list() ([]*backupState, error) {
 }
 
 func (e *backupErasures) eraseOne(ctx context.Context, s *backupState, last uint64, entries []*journal.Entry, now bool) error {
-	at := e.back.now()
-	done, err := e.files.Erased(e.back.db, s.name)
+	at := e.back.store.Now()
+	done, err := e.files.Erased(e.back.store.DB, s.name)
 	isDone := err == nil && (done != nil && done.Journal == journal.Hash(entries) || len(entries) == 0)
 	switch {
 	case errors.Is(err, engine.ErrOtherStore), errors.Is(err, encrypted.ErrNoKey):
@@ -164,7 +152,7 @@ func (e *backupErasures) eraseOne(ctx context.Context, s *backupState, last uint
 	}
 	defer finish()
 	began := time.Now()
-	done, err = e.files.Erase(work, e.back.db, s.name, entries, forgetInRequests(work, at))
+	done, err = e.files.Erase(work, e.back.store.DB, s.name, entries, e.back.eraseFromDocuments(work))
 	switch {
 	case errors.Is(err, vfs.ErrLocked), work.Err() != nil:
 		return nil
@@ -233,11 +221,7 @@ func (e *backupErasures) writeAll(ctx context.Context, name string, progress eng
 	if e.others == nil {
 		return report, nil
 	}
-	var projects []string
-	for _, d := range e.back.db.Documents(datadir.ProjectKind) {
-		projects = append(projects, d.Name)
-	}
-	return report, e.files.AddProjects(name, projects, report, func(project string) (*engine.BackupReport, error) {
+	return report, e.files.AddProjects(name, e.others.names(), report, func(project string) (*engine.BackupReport, error) {
 		return e.others.backUp(ctx, project, name, progress)
 	})
 }
@@ -266,7 +250,7 @@ func (e *backupErasures) writeReserved(ctx context.Context, name string, progres
 	if err != nil {
 		return nil, err
 	}
-	return e.files.Write(ctx, e.back.db, name, entries, progress)
+	return e.files.Write(ctx, e.back.store.DB, name, entries, progress)
 }
 
 // eraseFrom brings a backup up to date if that is due, or with now. The caller holds round.
@@ -343,8 +327,8 @@ func (e *backupErasures) check() health.Check {
 	return c
 }
 
-// BackupsWith implements governance.ErasureStore.
-func (b *Backend) BackupsWith(r *erasure.Record) (count int) {
+// BackupsWith implements operations.Maintenance.
+func (b *Maintenance) BackupsWith(r *erasure.Record) (count int) {
 	if b.backups == nil {
 		return 0
 	}
@@ -359,60 +343,26 @@ func (b *Backend) BackupsWith(r *erasure.Record) (count int) {
 }
 
 // deletionsSoFar returns the deletions up to a log index, and perhaps later ones.
-func (b *Backend) deletionsSoFar() (last uint64, entries []*journal.Entry, err error) {
-	view, err := b.db.View()
-	if err != nil {
+func (b *Maintenance) deletionsSoFar() (last uint64, entries []*journal.Entry, err error) {
+	if last, err = b.store.LastDeletion(); err != nil {
 		return 0, nil, err
 	}
-	last = view.Erasures()
-	view.Release()
-	b.deleting.Lock()
-	defer b.deleting.Unlock()
-	entries, err = b.deletions()
+	entries, err = b.journal.Entries()
 	separates := func(entry *journal.Entry) bool { return entry.Kind == erasure.Unlink } // and deletes nothing
 	return last, slices.DeleteFunc(entries, separates), err
 }
 
-// forgetInRequests removes deleted users from the privacy requests in a backup.
-func forgetInRequests(ctx context.Context, now time.Time) func(*engine.DB, func([]byte) error) error {
+// eraseFromDocuments returns a function that removes deleted data from the documents of a backup.
+func (b *Maintenance) eraseFromDocuments(ctx context.Context) func(*engine.DB, func([]byte) error) error {
 	return func(backup *engine.DB, propose func([]byte) error) error {
-		knows := func(user string) bool {
-			_, found := backup.Identity().Find(user)
-			return found
-		}
-		requests := privacy.New(backupDocuments{backup, propose}, privacy.Options{Knows: knows})
-		return requests.ForgetDeleted(&api.Request{Context: ctx, Now: now})
+		commit := func(_ context.Context, change docstore.Change) (uint64, error) { return 0, propose(change.Entry()) }
+		_, err := b.store.Documents.Over(backup, commit).Erase(ctx, docstore.Erasure{DB: backup, Now: b.store.Now()})
+		return err
 	}
-}
-
-// backupDocuments implements privacy.Store.
-type backupDocuments struct {
-	db      *engine.DB
-	propose func(entry []byte) error
-}
-
-func (d backupDocuments) PutDocument(_ context.Context, kind, name string, value []byte) (index uint64, err error) {
-	return 0, d.propose(engine.PutEntry(kind, name, value))
-}
-
-func (d backupDocuments) DeleteDocument(_ context.Context, kind, name string) (found bool, index uint64, err error) {
-	return true, 0, d.propose(engine.DeleteEntry(kind, name))
-}
-
-func (d backupDocuments) Document(kind, name string) (governance.Document, bool) {
-	found, ok := d.db.Document(kind, name)
-	return governance.Document{Name: found.Name, Value: found.Value, Index: found.Index}, ok
-}
-
-func (d backupDocuments) Documents(kind string) (all []governance.Document) {
-	for _, found := range d.db.Documents(kind) {
-		all = append(all, governance.Document{Name: found.Name, Value: found.Value, Index: found.Index})
-	}
-	return all
 }
 
 // KeepBackups lets the backend write backups to a directory, and delete from them.
-func (b *Backend) KeepBackups(in datadir.Backups, eraseWithin time.Duration, log *slog.Logger) {
+func (b *Maintenance) KeepBackups(in datadir.Backups, eraseWithin time.Duration, log *slog.Logger) {
 	in.FS, in.DataDir = b.FS, b.DataDir
 	b.backups = newBackupErasures(b, in, eraseWithin, log)
 }

@@ -1,7 +1,6 @@
 // Package node assembles one Spoor node: the engine, the Raft log, the Parquet archive and the HTTP server.
 //
-// On the path of an event and of a query it connects package server with the layers below. Backend
-// implements what the HTTP handlers need: writes become log entries, reads go to the engine. Open puts the
+// On the path of an event and of a query it connects package server with the layers below. Open puts the
 // parts together; the spoor command only fills in a Config.
 package node
 
@@ -25,9 +24,14 @@ import (
 	"spoor/internal/sockets"
 	"spoor/internal/vfs"
 	"spoor/server"
+	"spoor/server/analytics/queries"
+	"spoor/server/core/api"
 	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
 	"spoor/server/core/health"
 	"spoor/server/core/https"
+	"spoor/server/core/store"
+	"spoor/server/core/tasks"
 )
 
 // Config configures a node.
@@ -98,7 +102,8 @@ type Node struct {
 	raft         *cluster.Node
 	members      *membership.Membership
 	checks       *replicas
-	backend      *Backend
+	store        *store.Store
+	maintenance  *Maintenance
 	raftLog      *RaftLog
 	archive      *archiveWriter // nil without an archive
 	others       *projects      // nil in these projects
@@ -135,28 +140,31 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.owner.setCluster(n.raft.Status().ClusterID)
 	n.checks.start(n.raft, n.db)
 	n.raftLog = NewRaftLog(n.raft)
-	n.backend = NewBackend(n.raftLog, n.db, time.Now)
-	n.backend.FS = fsys
-	n.backend.DataDir = cfg.DataDir
+	n.store = store.New(n.raftLog, n.db, time.Now)
+	n.store.CheckVersion = n.raft.CheckVersion
+	n.maintenance = NewMaintenance(n.store)
+	n.maintenance.FS = fsys
+	n.maintenance.DataDir = cfg.DataDir
 	if cfg.BackupDir != "" {
 		backups := datadir.Backups{Dir: cfg.BackupDir, KeysDir: cfg.BackupKeys}
 		if cfg.project != nil {
 			backups = backups.ForProject(cfg.project.name)
 		}
-		n.backend.KeepBackups(backups, cfg.EraseWithin, n.log)
+		n.maintenance.KeepBackups(backups, cfg.EraseWithin, n.log)
 	}
-	n.backend.CheckVersion = n.raft.CheckVersion
-	n.archive = cfg.Archive.open(cfg, fsys, n.backend)
+	runner := queries.NewRunner(n.store)
+	n.archive = cfg.Archive.open(cfg, fsys, runner)
 	n.openACME()
 	options := n.httpOptions()
+	options.Queries = runner
 	if cfg.project == nil {
-		n.others = &projects{node: n, running: map[string]*project{}}
+		n.others = &projects{node: n, groups: docstore.Open(n.store.Documents, &groupSpec), running: map[string]*project{}}
 		options.Projects = n.others
-		if n.backend.backups != nil {
-			n.backend.backups.others = n.others
+		if n.maintenance.backups != nil {
+			n.maintenance.backups.others = n.others
 		}
 	}
-	n.server = server.New(n.backend.Parts(), options)
+	n.server = server.New(n.store, options)
 	if cfg.project != nil {
 		n.serveGroup()
 	}
@@ -302,13 +310,14 @@ func (n *Node) httpOptions() server.Options {
 		o.TLS = n.certificate.Config()
 		o.StrictTransport = strings.HasSuffix(n.cfg.HTTPS.HTTPRedirect, ":80")
 	}
+	o.Maintenance = n.maintenance
 	o.FS = n.fs
 	o.ImportDir = filepath.Join(n.cfg.DataDir, "imports")
 	o.CheckMachine = func() []health.Check {
 		version := health.Check{Name: "version", Status: health.OK, Message: n.cfg.Version}
 		checks := append([]health.Check{version}, health.Machine(n.cfg.DataDir)...)
-		if n.backend.backups != nil {
-			checks = append(checks, n.backend.backups.check())
+		if n.maintenance.backups != nil {
+			checks = append(checks, n.maintenance.backups.check())
 		}
 		return checks
 	}
@@ -393,7 +402,7 @@ func (n *Node) serve(ctx context.Context) error {
 			return explainListen(fmt.Errorf("--postgres: %w", err))
 		}
 		go func() {
-			if err := n.server.ServePostgres(clients); err != nil {
+			if err := n.server.SQL.ServePostgres(clients, n.others.sql); err != nil {
 				n.log.Error("clients of PostgreSQL cannot connect any more", "error", err)
 			}
 		}()
@@ -413,7 +422,7 @@ func (n *Node) serve(ctx context.Context) error {
 		}
 	}
 	if n.cfg.Cluster.Raft == "" {
-		n.server.StartProjects(ctx)
+		n.others.startAll(ctx)
 	}
 	n.warnIfAlone()
 	n.log.Info("ready")
@@ -431,50 +440,39 @@ func (n *Node) serve(ctx context.Context) error {
 
 // inviteOwner makes the link that creates the first account. In a cluster, the leader has it.
 func (n *Node) inviteOwner(ctx context.Context, url string) {
-	token, err := n.server.InviteFirstOwner(ctx)
+	token, err := n.server.Members.InviteFirstOwner(ctx)
 	switch {
 	case err == nil:
 		n.cfg.OnFirstStart(url, token)
-	case !errors.Is(err, server.ErrNotLeader):
+	case !errors.Is(err, api.ErrNotLeader):
 		n.log.Error("cannot create the link for the first account; restart the server, or set --admin-key", "error", err)
 	}
 }
 
 // startBackground starts what a node does besides serving requests. stop waits for it.
 func (n *Node) startBackground() (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { n.members.Run(ctx) })
-	running.Go(func() { n.cutErased(ctx) })
-	running.Go(func() { n.checks.reportDamage(ctx) })
+	jobs := tasks.NewRunner(n.log, nil)
+	jobs.Go(n.members.Run)
+	jobs.Go(n.cutErased)
+	jobs.Go(n.checks.reportDamage)
+	jobs.Go(n.watchCertificates)
 	if n.others != nil && n.raft.Peers() != nil {
-		running.Go(func() { n.others.follow(ctx) })
+		jobs.Go(n.others.follow)
 	}
 	if n.others == nil && n.raft.Peers() != nil {
-		running.Go(func() { n.keepGroup(ctx) })
+		jobs.Go(n.keepGroup)
 	}
-	running.Go(func() { n.watchCertificates(ctx) })
 	if n.cfg.BackupDir != "" {
-		running.Go(func() { n.keepJournal(ctx) })
-		running.Go(func() { n.backend.backups.run(ctx) })
+		jobs.OnEveryNode(n.maintenance.journalJob())
+		jobs.OnEveryNode(n.maintenance.backups.job())
 	}
-	running.Go(func() {
-		if n.raftLog.Wait(ctx) != nil { // before, nobody leads, and the first look would be for nothing
-			return
-		}
-		n.backend.Expire(ctx, time.Now, func(err error) {
-			n.log.Error("expired events were not deleted; trying again",
-				"error", err)
-		})
-	})
 	if n.archive != nil {
-		running.Go(func() { n.archive.run(ctx) })
-		running.Go(func() { n.removeAbandoned(ctx) })
+		jobs.Go(n.archive.archive.Run)
+		jobs.Go(n.archive.exports.Run)
+		jobs.Go(n.removeAbandoned)
 	}
-	return func() {
-		cancel()
-		running.Wait()
-	}
+	jobs.Start(context.Background())
+	return jobs.Stop
 }
 
 // noteErased is called when deleted data has left the segments.

@@ -8,7 +8,7 @@ import (
 
 	"spoor/cluster/membership"
 	"spoor/cluster/replicacheck"
-	"spoor/server"
+	"spoor/server/core/api"
 	"spoor/server/core/routing"
 )
 
@@ -31,7 +31,7 @@ func (p Peers) Verify(begin bool) (replicacheck.Report, error) {
 	}
 	report, err := p.Checker.Compare(begin)
 	if errors.Is(err, replicacheck.ErrNotLeader) {
-		err = fmt.Errorf("%w: %w", server.ErrNotLeader, err)
+		err = fmt.Errorf("%w: %w", api.ErrNotLeader, err)
 	}
 	return report, err
 }

@@ -18,6 +18,7 @@ import (
 	"spoor/cluster/logstore"
 	"spoor/cluster/membership"
 	"spoor/cluster/transport"
+	"spoor/server/core/docstore"
 )
 
 // In a cluster, each project is a Raft group of the same nodes, on the port of the default one. The log of the default project says which
@@ -205,7 +206,7 @@ func (p *projects) setAsideDeleted() {
 	}
 	dirs, err := datadir.Projects(p.node.cfg.DataDir)
 	for _, dir := range dirs {
-		if name := filepath.Base(dir); !slices.Contains(p.node.server.ProjectNames(), name) && p.find(name) == nil {
+		if name := filepath.Base(dir); !slices.Contains(p.names(), name) && p.find(name) == nil {
 			_, renameErr := p.setAside(name)
 			err = errors.Join(err, renameErr)
 		}
@@ -225,7 +226,7 @@ func (p *projects) isAlone() bool {
 }
 
 func (p *projects) adapt(ctx context.Context) {
-	names := p.node.server.ProjectNames()
+	names := p.names()
 	p.mu.Lock()
 	var gone []string
 	for name, running := range p.running {
@@ -249,9 +250,9 @@ func (p *projects) adapt(ctx context.Context) {
 	if !p.node.raft.IsLeader() {
 		return
 	}
-	for _, d := range p.node.db.Documents(groupDocument) {
+	for _, d := range p.groups.AllStored() {
 		if !slices.Contains(names, d.Name) && p.find(d.Name) == nil {
-			_, _, _ = p.node.backend.DeleteDocument(ctx, groupDocument, d.Name) // the next round tries again
+			_ = p.groups.Delete(ctx, d.Name) // the next round tries again
 		}
 	}
 }
@@ -294,7 +295,7 @@ func (p *projects) adaptOne(ctx context.Context, name string) error {
 
 func (p *projects) putGroup(ctx context.Context, name string, running *project) error {
 	id := running.group()
-	_, err := p.node.backend.PutDocument(ctx, groupDocument, name, []byte(hex.EncodeToString(id[:])))
+	_, err := p.groups.Put(ctx, name, new(hex.AppendEncode(nil, id[:])))
 	return err
 }
 
@@ -317,4 +318,10 @@ func (p *projects) hasLog(name string) bool {
 func (p *project) group() (id logstore.ClusterID) {
 	_, _ = hex.Decode(id[:], []byte(p.node.raft.Status().ClusterID)) // it is the text of one
 	return id
+}
+
+// groupSpec has the ID of the Raft group of each project.
+var groupSpec = docstore.Spec[[]byte]{
+	Kind: groupDocument, Noun: "Raft group of a project", Limits: docstore.Limits{Documents: 1000, Bytes: 100},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildNone,
 }

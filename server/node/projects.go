@@ -13,8 +13,11 @@ import (
 
 	"spoor/cluster/datadir"
 	"spoor/cluster/logstore"
-	"spoor/server"
+	serverprojects "spoor/server/access/projects"
+	"spoor/server/analytics/sqlapi"
 	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/httpd"
 	"spoor/server/ingestion/ingest"
 )
 
@@ -29,7 +32,8 @@ const (
 
 // projects runs the other projects of a node: nodes without a port of their own.
 type projects struct {
-	node *Node // of the default project
+	node   *Node // of the default project
+	groups *docstore.Collection[[]byte]
 
 	changing sync.Mutex // held while a project starts or stops, which can take long
 	closed   bool       // no project starts any more; under changing
@@ -45,12 +49,32 @@ type project struct {
 	isNew bool // the log may not have it yet
 }
 
-// Find implements server.Projects.
-func (p *projects) Find(name string) *server.Server {
+// Find implements projects.Runner.
+func (p *projects) Find(name string) *httpd.Server {
 	if found := p.find(name); found != nil {
-		return found.node.server
+		return found.node.server.Server
 	}
 	return nil
+}
+
+// sql returns what serves the SQL of a running project, or nil.
+func (p *projects) sql(name string) *sqlapi.API {
+	if found := p.find(name); found != nil {
+		return found.node.server.SQL
+	}
+	return nil
+}
+
+// names returns the names of all projects, whether they run or not.
+func (p *projects) names() []string { return serverprojects.Names(p.node.store.Documents) }
+
+// startAll starts all projects. Errors are logged, so that one damaged project does not stop the others.
+func (p *projects) startAll(ctx context.Context) {
+	for _, name := range p.names() {
+		if err := p.Start(ctx, name); err != nil {
+			p.node.log.Error("cannot start a project", "project", name, "error", err)
+		}
+	}
 }
 
 func (p *projects) find(name string) *project {
@@ -86,7 +110,7 @@ func (p *projects) config(name string, group logstore.ClusterID) (cfg Config, er
 	cfg.project = &projectRole{name: name, parent: p.node, group: group}
 	cfg.Cluster = ClusterConfig{}
 	cfg.HTTP.Keys = auth.NewProjectKeyring(cfg.HTTP.Keys)
-	cfg.HTTP.Members = p.node.server.Members().In(name)
+	cfg.HTTP.Members = p.node.server.Members.In(name)
 	cfg.HTTP.Project = name
 	if cfg.HTTP.Audit != nil {
 		cfg.HTTP.Audit = cfg.HTTP.Audit.ForProject(name)
@@ -98,7 +122,7 @@ func (p *projects) config(name string, group logstore.ClusterID) (cfg Config, er
 	return cfg, nil
 }
 
-// Start implements server.Projects.
+// Start implements projects.Runner.
 func (p *projects) Start(ctx context.Context, name string) error {
 	p.changing.Lock()
 	defer p.changing.Unlock()
@@ -108,7 +132,7 @@ func (p *projects) Start(ctx context.Context, name string) error {
 	if p.find(name) != nil {
 		return nil
 	}
-	begins := p.isAlone() || !slices.Contains(p.node.server.ProjectNames(), name)
+	begins := p.isAlone() || !slices.Contains(p.names(), name)
 	group, known := p.group(name)
 	switch {
 	case begins:
@@ -150,7 +174,7 @@ func (p *projects) open(ctx context.Context, name string, group logstore.Cluster
 	return started, nil
 }
 
-// Stop implements server.Projects.
+// Stop implements projects.Runner.
 func (p *projects) Stop(ctx context.Context, name string) (dir string, err error) {
 	p.changing.Lock()
 	defer p.changing.Unlock()

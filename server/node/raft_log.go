@@ -10,7 +10,8 @@ import (
 
 	"spoor/cluster"
 	"spoor/engine"
-	"spoor/server"
+	"spoor/server/core/api"
+	"spoor/server/core/store"
 	"spoor/server/ingestion/ingest"
 )
 
@@ -78,13 +79,13 @@ func (l *RaftLog) propose(ctx context.Context, try func() (any, uint64, error)) 
 // error that alone would mean that nothing was stored.
 func proposeFailure(err error) error {
 	for _, translation := range []struct{ from, to error }{
-		{cluster.ErrUnknown, server.ErrUnknown},
-		{cluster.ErrNotLeader, server.ErrNotLeader},
-		{cluster.ErrOverloaded, server.ErrOverloaded},
-		{cluster.ErrTooLarge, server.ErrTooLarge},
-		{cluster.ErrDiskFull, server.ErrDiskFull},
+		{cluster.ErrUnknown, api.ErrUnknown},
+		{cluster.ErrNotLeader, api.ErrNotLeader},
+		{cluster.ErrOverloaded, api.ErrOverloaded},
+		{cluster.ErrTooLarge, api.ErrTooLarge},
+		{cluster.ErrDiskFull, api.ErrDiskFull},
 		{cluster.ErrClosed, ingest.ErrClosed},
-		{cluster.ErrTooNew, server.ErrOldNodes},
+		{cluster.ErrTooNew, api.ErrOldNodes},
 	} {
 		if errors.Is(err, translation.from) {
 			return fmt.Errorf("%w: %w", translation.to, err)
@@ -116,19 +117,17 @@ func (l *RaftLog) Verify(ctx context.Context) (first, last uint64, err error) {
 }
 
 // Cluster implements Log.
-func (l *RaftLog) Cluster() server.ClusterStatus {
+func (l *RaftLog) Cluster() store.ClusterStatus {
 	s := l.node.Status()
-	status := server.ClusterStatus{
-		Node:    s.ID,
-		Role:    strings.ToLower(s.State),
-		Leader:  s.LeaderID,
-		Term:    s.Term,
-		Commit:  s.CommitIndex,
-		Applied: s.AppliedIndex,
-		Durable: s.DurableIndex,
+	status := store.ClusterStatus{
+		Node:   s.ID,
+		Role:   strings.ToLower(s.State),
+		Leader: s.LeaderID,
+		Term:   s.Term,
+		Commit: s.CommitIndex,
 	}
 	for _, m := range s.Nodes {
-		status.Members = append(status.Members, server.Member{ID: m.ID, Address: m.Address, Voter: m.Voter})
+		status.Members = append(status.Members, store.Member{ID: m.ID, Address: m.Address, Voter: m.Voter})
 	}
 	return status
 }

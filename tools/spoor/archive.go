@@ -32,6 +32,11 @@ func (p *archivePlace) open(place string) (objstore.Store, error) {
 	return objstore.Open(place, objstore.Options{Endpoint: p.Endpoint, Region: p.Region, Encryption: p.Encryption})
 }
 
+// ofProject opens the archive of another project, which is inside that of the default one.
+func (p *archivePlace) ofProject(place, name string) (objstore.Store, error) {
+	return p.open(strings.TrimRight(place, "/") + "/projects/" + name)
+}
+
 // ArchiveFlags are the archive flags of spoor serve.
 type ArchiveFlags struct {
 	Archive         string        `help:"Also keep all events as Parquet files in this directory or in s3://BUCKET/PREFIX. See docs/guides/archive.md." placeholder:"PLACE"`
@@ -62,7 +67,7 @@ func (f *ArchiveFlags) config(cacheBytes int64) (node.ArchiveConfig, error) {
 		return node.ArchiveConfig{}, fmt.Errorf("--archive-key-file: %w", err)
 	}
 	openProject := func(name string) (objstore.Store, error) {
-		return f.ArchivePlace.open(strings.TrimRight(f.Archive, "/") + "/projects/" + name)
+		return f.ArchivePlace.ofProject(f.Archive, name)
 	}
 	return node.ArchiveConfig{
 		Store: store, Endpoint: f.ArchivePlace.Endpoint, OpenProject: openProject, Keys: keys,

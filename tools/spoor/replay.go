@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,6 +53,8 @@ type replayConfig struct {
 	Temp        string // directory for temporary files
 	Job         string // id in the server's list of jobs
 	Keys        *archive.Keys
+	// OpenProject opens the archive of another project, for Rebuild.
+	OpenProject func(name string) (objstore.Store, error)
 }
 
 // replaySummary is the result of a replay.
@@ -67,6 +70,10 @@ type replaySummary struct {
 	Rejected   int64    `json:"rejected"`
 	Seconds    float64  `json:"seconds"`
 	Rejects    []string `json:"rejects"` // the first ones
+	// With Rebuild:
+	LostRules int64    `json:"lostRules,omitempty"` // settings that the server has rejected
+	Projects  []string `json:"projects,omitempty"`  // besides the default one; their numbers are included
+	Notices   []string `json:"notices,omitempty"`   // what the archive does not have
 }
 
 // replayProgress is the progress of a replay, in events.
@@ -130,7 +137,7 @@ func (r *archiveReplay) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(days) == 0 && persons == nil {
+	if len(days) == 0 && persons == nil && !r.config.Rebuild {
 		return fmt.Errorf("no archive in %s, or it has no days in this range", r.store)
 	}
 	for i := range days {
@@ -351,7 +358,7 @@ type ReplayCmd struct {
 	From           string `help:"First day, for example 2026-05-01." placeholder:"DATE"`
 	To             string `help:"Last day, exclusive." placeholder:"DATE"`
 	As             string `help:"How to store events: ${enum}. sent keeps their source and time of receipt and needs an admin key. governed applies the current schemas and redaction rules." enum:"sent,governed" default:"sent"`
-	Rebuild        bool   `help:"Also restore schemas, policy, saved queries, boards, dead letters, retention and API keys. Use it to recover a lost server."`
+	Rebuild        bool   `help:"Also restore all settings, members, API keys, dead letters and the other projects. Use it to recover a lost server."`
 	Rate           int    `help:"Maximum events per second." placeholder:"N"`
 	Connections    int    `help:"Number of parallel connections." default:"4" placeholder:"N"`
 	Resume         string `help:"Record progress in this file, and skip what it lists as done." type:"path" placeholder:"FILE"`
@@ -402,10 +409,14 @@ func (c *ReplayCmd) Run(ctx context.Context, console *archiveConsole) error {
 	run := newReplay(store, to, replayConfig{
 		From: c.From, To: c.To, AsSent: c.As == "sent", Rebuild: c.Rebuild,
 		Connections: c.Connections, PerSecond: c.Rate, Resume: c.Resume, Job: "replay-" + uuid.NewString(), Keys: keys,
+		OpenProject: func(name string) (objstore.Store, error) { return c.ofProject(c.Archive, name) },
 	})
 	stop := console.bar(func() (int64, int64) { p := run.Progress(); return p.Done, p.Total })
 	sum, err := run.Run(ctx)
 	stop()
+	if err == nil && sum.LostRules > 0 {
+		err = fmt.Errorf("%s settings were not restored; see what was rejected", render.Count(sum.LostRules))
+	}
 	if c.JSON {
 		if perr := json.NewEncoder(console.Stdout).Encode(sum); perr != nil && err == nil {
 			err = perr
@@ -416,7 +427,16 @@ func (c *ReplayCmd) Run(ctx context.Context, console *archiveConsole) error {
 		render.Count(sum.Events), render.Count(int64(sum.Days)), sum.Seconds, render.Count(sum.Accepted),
 		render.Count(sum.Duplicates), render.Count(sum.Rejected), render.Count(sum.Persons))
 	if c.Rebuild {
-		_, _ = fmt.Fprintf(console.Stdout, "%s settings: schemas, policy, saved queries, boards, deleted users, dead letters, retention\n", render.Count(sum.Rules))
+		_, _ = fmt.Fprintf(console.Stdout, "%s settings, members, keys and dead letters\n", render.Count(sum.Rules))
+	}
+	if len(sum.Projects) > 0 {
+		_, _ = fmt.Fprintln(console.Stdout, "Including the projects", strings.Join(sum.Projects, ", "))
+	}
+	if len(sum.Notices) > 0 {
+		_, _ = fmt.Fprintln(console.Stdout, "Needs your attention (only an encrypted archive has secrets):")
+	}
+	for _, text := range sum.Notices {
+		_, _ = fmt.Fprintln(console.Stdout, " ", text)
 	}
 	for _, why := range sum.Rejects {
 		_, _ = fmt.Fprintln(console.Stdout, "  rejected:", why)

@@ -31,9 +31,16 @@ type Store interface {
 type Profiles struct {
 	store   Store
 	now     func() time.Time
-	cache   *otter.Cache[uint32, *profile] // by person
-	readers sync.Pool                      // of *reader
-	files   atomic.Pointer[fileList]       // the last one, which most profiles share
+	cache   profileCache             // by person
+	readers sync.Pool                // of *reader
+	files   atomic.Pointer[fileList] // the last one, which most profiles share
+}
+
+// profileCache is an otter.Cache. The interface keeps importers from instantiating the generic type.
+type profileCache interface {
+	GetIfPresent(person uint32) (*profile, bool)
+	SetIfAbsent(person uint32, p *profile) (*profile, bool)
+	Set(person uint32, p *profile) (*profile, bool)
 }
 
 // ProfileBytes is the default size of the cache.

@@ -551,7 +551,7 @@ func (p *parser) retentionClause(word string) {
 
 // nearestZone is a hint for a name that is none.
 func nearestZone(name string) string {
-	if best := nearest(name, value.ZoneNames()); best != "" {
+	if best := Closest(name, value.ZoneNames()); best != "" {
 		return `did you mean "` + best + `"?`
 	}
 	return `write a name of the IANA database, such as "Europe/Berlin" or "UTC"`

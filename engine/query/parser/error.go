@@ -46,8 +46,8 @@ const maxNearestBytes = 64
 // minNearestBytes is the shortest word that gets suggestions. Shorter ones look too similar.
 const minNearestBytes = 3
 
-// nearest returns the candidate that a misspelled or abbreviated word probably means, or "". It ignores case.
-func nearest(word string, candidates []string) string {
+// Closest returns the candidate that a misspelled or abbreviated word probably means, or "". It ignores case.
+func Closest(word string, candidates []string) string {
 	if len(word) < minNearestBytes || len(word) > maxNearestBytes {
 		return ""
 	}

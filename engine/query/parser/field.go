@@ -96,7 +96,7 @@ func (p *parser) function() Field {
 	if name < 0 {
 		names := slices.Concat(funcNames[:], personValueNames[1:])
 		hint := "use " + list(names)
-		if best := nearest(t.value, names); best != "" {
+		if best := Closest(t.value, names); best != "" {
 			hint = "did you mean `" + best + "`?"
 		}
 		p.fail(t.at, CodeSyntax, hint, "unknown function `%s`", t.value)
@@ -252,7 +252,7 @@ func (p *parser) checkWeekday(f *Field, v *Literal) {
 		return
 	}
 	hint := "the days are Monday to Sunday"
-	if best := nearest(v.Text, Weekdays[:]); best != "" {
+	if best := Closest(v.Text, Weekdays[:]); best != "" {
 		hint = "write " + quote(best)
 	}
 	p.fail(v.At, CodeValue, hint, "%s is no day of the week", quote(v.Text))

@@ -327,7 +327,7 @@ func (p *parser) slip(t *token) string {
 			words = append(words, e.text)
 		}
 	}
-	if best := nearest(t.value, words); best != "" {
+	if best := Closest(t.value, words); best != "" {
 		return "did you mean `" + best + "`?"
 	}
 	return ""

@@ -125,7 +125,8 @@ func (s *Members) EndSession(c *api.Request) (any, error) {
 	}
 	for _, session := range s.sessionsOf(m.ID) {
 		if shortID(session.ID) == c.Name {
-			_, c.Index, err = s.store.DeleteDocument(c.Context, SessionDocument, session.ID)
+			c.Name = session.ID
+			_, err = s.sessions.Remove(c)
 			return map[string]bool{"closed": true}, err
 		}
 	}

@@ -53,9 +53,8 @@ type invitationView struct {
 
 func (s *Members) openInvitations() []invitationView {
 	views := []invitationView{}
-	for _, d := range s.store.Documents(InvitationDocument) {
-		var i Invitation
-		if err := json.Unmarshal(d.Value, &i); err == nil && (i.Member == "" || i.GivesRole) && i.Project == s.project && i.Ends.After(s.opts.Now()) {
+	for _, d := range s.invitations.Entries() {
+		if i := d.Value; (i.Member == "" || i.GivesRole) && i.Project == s.project && i.Ends.After(s.opts.Now()) {
 			views = append(views, invitationView{shortID(d.Name), i.Email, i.Role, i.By, i.Ends})
 		}
 	}
@@ -96,7 +95,7 @@ func (s *Members) Invite(c *api.Request) (any, error) {
 	default:
 		return nil, api.Fail(http.StatusConflict, "member_exists", "%s already has an account", i.Email)
 	}
-	if len(s.store.Documents(DocumentKind)) >= MaxMembers {
+	if s.members.Len() >= MaxMembers {
 		return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are %d members, which is the limit", MaxMembers)
 	}
 	i.Project = s.project
@@ -158,38 +157,28 @@ func (s *Members) putInvitation(ctx context.Context, i Invitation) (token string
 	if token, err = s.newToken(); err != nil {
 		return "", err
 	}
-	value, err := json.Marshal(i)
-	if err != nil {
-		return "", err
-	}
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	open := 0
-	for _, d := range s.store.Documents(InvitationDocument) {
-		var other Invitation
-		err := json.Unmarshal(d.Value, &other)
+	for _, d := range s.invitations.AllStored() {
+		other := s.invitations.Value(d.Name)
 		isReplaced := other.Email == i.Email && other.Member == i.Member && other.Project == i.Project
-		if err == nil && !isReplaced && other.Ends.After(s.opts.Now()) {
-			open++
+		if !isReplaced && other.Ends.After(s.opts.Now()) {
 			continue
 		}
-		if _, _, err := s.store.DeleteDocument(ctx, InvitationDocument, d.Name); err != nil {
+		if err := s.invitations.Delete(ctx, d.Name); err != nil {
 			return "", err
 		}
 	}
-	if open >= maxInvitations {
-		return "", api.Fail(http.StatusConflict, "too_many_documents", "there are %d open invitations, which is the limit; revoke some", open)
-	}
-	_, err = s.store.PutDocument(ctx, InvitationDocument, hashOf(token), value)
+	_, err = s.invitations.Put(ctx, hashOf(token), &i)
 	return token, err
 }
 
 // Revoke makes an invitation invalid.
 func (s *Members) Revoke(c *api.Request) (any, error) {
-	for _, d := range s.store.Documents(InvitationDocument) {
+	for _, d := range s.invitations.AllStored() {
 		if shortID(d.Name) == c.Name {
-			var err error
-			_, c.Index, err = s.store.DeleteDocument(c.Context, InvitationDocument, d.Name)
+			c.Name = d.Name
+			_, err := s.invitations.Remove(c)
 			return map[string]bool{"revoked": true}, err
 		}
 	}
@@ -198,21 +187,17 @@ func (s *Members) Revoke(c *api.Request) (any, error) {
 
 // Invitation returns the invitation of a token.
 func (s *Members) Invitation(token string) (*Invitation, error) {
-	if d, ok := s.store.Document(InvitationDocument, hashOf(token)); ok {
-		var i Invitation
-		if err := json.Unmarshal(d.Value, &i); err == nil && i.Ends.After(s.opts.Now()) {
-			return &i, nil
-		}
+	if i := s.invitations.Find(hashOf(token)); i != nil && i.Ends.After(s.opts.Now()) {
+		return i, nil
 	}
 	return nil, api.Fail(http.StatusNotFound, "no_invitation", "this link has expired or was used; ask for a new one")
 }
 
 // invitationFor returns the open invitation of an email address, and the name of its document.
 func (s *Members) invitationFor(email string) (i *Invitation, name string) {
-	for _, d := range s.store.Documents(InvitationDocument) {
-		var i Invitation
-		if err := json.Unmarshal(d.Value, &i); err == nil && i.Member == "" && i.Email == email && i.Ends.After(s.opts.Now()) {
-			return &i, d.Name
+	for _, d := range s.invitations.Entries() {
+		if i := d.Value; i.Member == "" && i.Email == email && i.Ends.After(s.opts.Now()) {
+			return i, d.Name
 		}
 	}
 	return nil, ""
@@ -277,7 +262,7 @@ func (s *Members) accept(ctx context.Context, a Acceptance, from Client) (*Membe
 		}
 	}
 	// The invitation goes first: if the second write fails, nobody can use the link twice.
-	if _, _, err := s.store.DeleteDocument(ctx, InvitationDocument, hashOf(a.Token)); err != nil {
+	if err := s.invitations.Delete(ctx, hashOf(a.Token)); err != nil {
 		return nil, err
 	}
 	if err := s.put(ctx, m); err != nil {

@@ -5,8 +5,11 @@
 package members
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -18,17 +21,59 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
 )
 
-// Kinds of documents.
-const (
-	DocumentKind       = "member"
-	SessionDocument    = "session"
-	InvitationDocument = "invitation"
+var memberSpec = docstore.Spec[Member]{
+	Kind: "member", Noun: "member", ErrorCode: "bad_member", Limits: docstore.Limits{Documents: MaxMembers, Bytes: docstore.MaxBytes},
+	References: func(m *Member) []docstore.Ref {
+		roles := append(slices.Sorted(maps.Values(m.Projects)), m.Role)
+		return docstore.RefsTo(roleSpec.Kind, slices.DeleteFunc(roles, func(role string) bool { return LevelOf(role) != auth.Open })...)
+	},
+	NoPersonalData: true, // members are the team, not tracked persons
+	Rebuild:        docstore.RebuildSecrets, GrantsAccess: true,
+	// Passwords and recovery codes are hashes, and passkeys are public keys. The second factor stays required.
+	Withhold: func(_ string, m *Member) (*Member, string) {
+		m.TwoFactor.Pending = ""
+		if m.TwoFactor.Secret == "" {
+			return m, ""
+		}
+		m.TwoFactor.Secret, m.TwoFactor.Passkeys = "", true
+		return m, "cannot use their authenticator app (" + m.Email + "); they sign in with a recovery code or a passkey, or an owner resets two-factor authentication"
+	},
+	Admit: admitMember,
+	Stamp: func(m *Member, name string, version uint64) { m.ID, m.version = name, version },
+	Title: func(m *Member) string { return m.Email },
+}
+
+// admitMember keeps an admin from restoring an owner whose password they know, and addresses unique.
+func admitMember(r *api.Request, others []docstore.Document, m *Member) error {
+	if !r.IsOwner {
+		return errors.New("only an owner can restore members")
+	}
+	needle, _ := jsontext.AppendQuote([]byte(`"email":`), m.Email)
+	if slices.ContainsFunc(others, func(d docstore.Document) bool { return bytes.Contains(d.Value, needle) }) {
+		return fmt.Errorf("%s already has another account on this server", m.Email)
+	}
+	return nil
+}
+
+// Sessions and invitations are not for a rebuild, which would bring back those that have ended since the archive was written.
+var (
+	sessionSpec = docstore.Spec[Session]{
+		Kind: "session", Noun: "session", Limits: docstore.Limits{Documents: maxAllSessions, Bytes: 64 << 10},
+		NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildNone,
+		Stamp: func(s *Session, name string, _ uint64) { s.ID = name },
+	}
+	invitationSpec = docstore.Spec[Invitation]{
+		Kind: "invitation", Noun: "open invitation", Limits: docstore.Limits{Documents: maxInvitations, Bytes: 16 << 10},
+		NoReferences:   true, // it expires by itself, and its role is checked when it is accepted
+		NoPersonalData: true, Rebuild: docstore.RebuildNone,
+	}
 )
 
 // Limits.
@@ -37,18 +82,6 @@ const (
 	MaxNameBytes  = 100
 	MaxEmailBytes = 254
 )
-
-// Store stores documents.
-type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	// PutDocumentIf returns api.ErrConflict if the document has another version, see server.Documents.
-	PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
-	// DocumentsIndex is the log entry that changed a document last.
-	DocumentsIndex() uint64
-}
 
 // Member is a person with an account.
 type Member struct {
@@ -83,8 +116,6 @@ func (m *Member) Display() string { return cmp.Or(m.Name, m.Email) }
 type Options struct {
 	Random io.Reader
 	Now    func() time.Time
-	// FieldPath returns the path of a field that is written as in a query.
-	FieldPath func(field string) (string, error)
 }
 
 // Members manages the accounts, as one project sees them: roles are those in this project. All projects share the accounts.
@@ -94,8 +125,12 @@ type Members struct {
 }
 
 type accounts struct {
-	store Store
-	opts  Options
+	documents   *docstore.Store
+	members     *docstore.Collection[Member]
+	roles       *docstore.Collection[Role]
+	sessions    *docstore.Collection[Session]
+	invitations *docstore.Collection[Invitation]
+	opts        Options
 	// writing is held from reading documents until the next version is stored. All writes go through the leader.
 	writing    sync.Mutex
 	hashing    chan struct{} // holds a token for each password that is being hashed, which takes memory
@@ -112,21 +147,25 @@ type index struct {
 }
 
 // New returns the members in a store.
-func New(store Store, opts Options) *Members {
-	return &Members{accounts: &accounts{store: store, opts: opts, hashing: make(chan struct{}, maxHashing)}}
+func New(documents *docstore.Store, opts Options) *Members {
+	return &Members{accounts: &accounts{
+		documents: documents, members: docstore.Open(documents, &memberSpec), roles: docstore.Open(documents, &roleSpec),
+		sessions: docstore.Open(documents, &sessionSpec), invitations: docstore.Open(documents, &invitationSpec),
+		opts: opts, hashing: make(chan struct{}, maxHashing),
+	}}
 }
 
 // In returns the same members with their roles in another project.
 func (s *Members) In(project string) *Members { return &Members{s.accounts, project} }
 
 // HasAny reports whether somebody has an account.
-func (s *Members) HasAny() bool { return len(s.store.Documents(DocumentKind)) > 0 }
+func (s *Members) HasAny() bool { return s.members.Len() > 0 }
 
 // HasOwner reports whether there is an owner who can sign in.
 func (s *Members) HasOwner() bool { return s.indexed().hasOwner }
 
 // Changed returns a number that grows with every change.
-func (s *Members) Changed() uint64 { return s.store.DocumentsIndex() }
+func (s *Members) Changed() uint64 { return s.documents.Index() }
 
 // RoleOf returns the role of a member in this project.
 func (s *Members) RoleOf(m *Member) *Role { return s.Role(s.roleName(m)) }
@@ -156,41 +195,8 @@ func (s *Members) setRole(m *Member, role string) {
 	m.Projects[s.project] = role
 }
 
-func decode(d governance.Document) (*Member, error) {
-	var m Member
-	if err := json.Unmarshal(d.Value, &m); err != nil {
-		return nil, api.Fail(http.StatusInternalServerError, "internal", "the account %.40s cannot be read: %v", d.Name, err)
-	}
-	m.ID = d.Name
-	m.version = d.Index
-	return &m, nil
-}
-
 // ByID returns a member, or nil.
-func (s *Members) ByID(id string) *Member {
-	d, ok := s.store.Document(DocumentKind, id)
-	if !ok {
-		return nil
-	}
-	m, err := decode(d)
-	if err != nil {
-		return nil
-	}
-	return m
-}
-
-// All returns all members.
-func (s *Members) All() []*Member { return s.all() }
-
-func (s *Members) all() []*Member {
-	var all []*Member
-	for _, d := range s.store.Documents(DocumentKind) {
-		if m, err := decode(d); err == nil {
-			all = append(all, m)
-		}
-	}
-	return all
-}
+func (s *Members) ByID(id string) *Member { return s.members.Find(id) }
 
 // ByEmail returns the member with an address as somebody has entered it, or nil.
 func (s *Members) ByEmail(entered string) *Member {
@@ -201,12 +207,12 @@ func (s *Members) byEmail(email string) *Member { return s.ByID(s.indexed().ids[
 
 // indexed returns the index of all members as of now.
 func (s *Members) indexed() *index {
-	changed := s.store.DocumentsIndex() // before the list, so that no change is missed
+	changed := s.documents.Index() // before the list, so that no change is missed
 	if known := s.index.Load(); known != nil && known.changed == changed {
 		return known
 	}
 	current := &index{changed: changed, ids: map[string]string{}}
-	for _, m := range s.all() {
+	for _, m := range s.members.All() {
 		current.ids[m.Email] = m.ID
 		current.hasOwner = current.hasOwner || m.Role == Owner && !m.Disabled
 	}
@@ -234,7 +240,7 @@ func (s *Members) Named(email, role string) *Member {
 }
 
 func (s *Members) find(matches func(*Member) bool) *Member {
-	all := s.all()
+	all := s.members.All()
 	if i := slices.IndexFunc(all, matches); i >= 0 {
 		return all[i]
 	}
@@ -243,23 +249,14 @@ func (s *Members) find(matches func(*Member) bool) *Member {
 
 // put stores an account, unless it has changed since it was read: a change whose outcome was unknown can be stored late.
 func (s *Members) put(ctx context.Context, m *Member) error {
-	stored := *m
-	stored.ID = ""
-	value, err := json.Marshal(stored)
-	if err != nil {
-		return err
-	}
-	index, err := s.store.PutDocumentIf(ctx, DocumentKind, m.ID, m.version, value)
-	if err != nil {
-		return err
-	}
-	m.version = index
-	return nil
+	_, err := s.members.PutIf(ctx, m.ID, m.version, m)
+	return err
 }
 
 // view is a member as the API shows it.
 type view struct {
 	ID         string    `json:"id"`
+	Index      uint64    `json:"index,omitzero"` // log index of the last change of the account
 	Email      string    `json:"email"`
 	Name       string    `json:"name"`
 	Role       string    `json:"role"`
@@ -272,7 +269,7 @@ type view struct {
 
 func (s *Members) view(m *Member, signIns map[string]time.Time) view {
 	return view{
-		ID: m.ID, Email: m.Email, Name: m.Name, Role: s.roleName(m), Created: m.Created, Disabled: m.Disabled,
+		ID: m.ID, Index: m.version, Email: m.Email, Name: m.Name, Role: s.roleName(m), Created: m.Created, Disabled: m.Disabled,
 		TwoFactor: m.TwoFactor.isOn(), Provider: m.Subject != "", LastSignIn: signIns[m.ID],
 	}
 }
@@ -280,13 +277,13 @@ func (s *Members) view(m *Member, signIns map[string]time.Time) view {
 // List returns all members by name, the open invitations, and the custom roles.
 func (s *Members) List(*api.Request) (any, error) {
 	signIns := map[string]time.Time{}
-	for _, session := range s.sessions() {
+	for _, session := range s.sessions.All() {
 		if session.Created.After(signIns[session.Member]) {
 			signIns[session.Member] = session.Created
 		}
 	}
 	views := []view{}
-	for _, m := range s.all() {
+	for _, m := range s.members.All() {
 		if s.project == "" || s.roleName(m) != "" {
 			views = append(views, s.view(m, signIns))
 		}
@@ -298,7 +295,7 @@ func (s *Members) List(*api.Request) (any, error) {
 		Members     []view           `json:"members"`
 		Invitations []invitationView `json:"invitations"`
 		Roles       []*Role          `json:"roles"` // custom ones
-	}{views, s.openInvitations(), s.customRoles()}, nil
+	}{views, s.openInvitations(), s.roles.All()}, nil
 }
 
 // Put changes name, role and state of a member.
@@ -362,6 +359,7 @@ func (s *Members) Put(c *api.Request) (any, error) {
 			return nil, err
 		}
 	}
+	c.Version = &m.version
 	return s.view(m, nil), nil
 }
 
@@ -376,18 +374,18 @@ func (s *Members) Delete(c *api.Request) (any, error) {
 	}
 	if s.project != "" && m.Role != Owner {
 		s.setRole(m, "")
-		return map[string]bool{"deleted": true}, s.put(c.Context, m)
+		return api.Deleted, s.put(c.Context, m)
 	}
 	if s.isLastOwner(m) {
 		return nil, errLastOwner()
 	}
-	if _, c.Index, err = s.store.DeleteDocument(c.Context, DocumentKind, m.ID); err != nil {
+	if _, err := s.members.Remove(c); err != nil {
 		return nil, err
 	}
 	if err := s.endSessions(c.Context, m.ID, ""); err != nil {
 		return nil, err
 	}
-	return map[string]bool{"deleted": true}, nil
+	return api.Deleted, nil
 }
 
 // changeable returns the member in the path if the caller may change it: only owners can change owners.
@@ -396,7 +394,7 @@ func (s *Members) changeable(c *api.Request) (*Member, error) {
 	if m == nil {
 		return nil, api.Fail(http.StatusNotFound, "not_found", "no member has the ID %.100q; GET /api/members lists them", c.Name)
 	}
-	return m, s.mayGive(c, m.Role)
+	return m, cmp.Or(s.mayGive(c, m.Role), c.CheckVersion("member", m.version))
 }
 
 // mayGive returns an error if the caller may not manage members of a role.

@@ -263,7 +263,7 @@ func (s *Members) DeletePasskey(c *api.Request) (any, error) {
 	if len(m.Passkeys) == 0 && m.TwoFactor.Passkeys {
 		return nil, api.Fail(http.StatusConflict, "in_use", "this passkey is your second factor; turn off two-factor authentication first")
 	}
-	return map[string]bool{"deleted": true}, s.put(c.Context, m)
+	return api.Deleted, s.put(c.Context, m)
 }
 
 // StartPasskeySignIn returns the options with which a browser signs in. Without an email address, the browser offers the passkeys that

@@ -255,7 +255,7 @@ func (p *Provider) adopt(ctx context.Context, who identity, email string) (*Memb
 	}
 	m, err := s.newMember(email, who.name, terms)
 	if err == nil && invitation != nil {
-		_, _, err = s.store.DeleteDocument(ctx, InvitationDocument, name)
+		err = s.invitations.Delete(ctx, name)
 	}
 	return m, err
 }

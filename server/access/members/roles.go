@@ -9,9 +9,10 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
 )
 
 // Built-in roles of members.
@@ -22,8 +23,13 @@ const (
 	Viewer  = "viewer"  // queries
 )
 
-// RoleDocument is the kind of documents that hold custom roles.
-const RoleDocument = "role"
+var roleSpec = docstore.Spec[Role]{
+	Kind: "role", Noun: "role", Limits: docstore.Limits{Documents: maxRoles, Bytes: docstore.MaxBytes, Versions: docstore.DefaultVersions},
+	NoReferences: true, Serves: docstore.Always[Role], NoPersonalData: true, Rebuild: docstore.RebuildAll,
+	Stamp: func(r *Role, name string, version uint64) {
+		r.Name, r.Index, r.Level, r.IsCustom = name, version, auth.Read, true
+	},
+}
 
 const (
 	maxRoles      = 100
@@ -35,8 +41,9 @@ const (
 // Role says what a member can do. A custom role is that of a viewer who sees neither some properties nor single people and
 // events. It changes nothing: what it wrote into a dashboard would be run for others, who see more.
 type Role struct {
-	Name   string   `json:"name,omitzero"` // from the name of the document
-	Hidden []string `json:"hidden"`        // paths of properties
+	Name   string   `json:"name,omitzero"`  // from the name of the document
+	Index  uint64   `json:"index,omitzero"` // log index of its last change; not in the document
+	Hidden []string `json:"hidden"`         // paths of properties
 	// MinPersons hides numbers about fewer persons; 0 shows all.
 	MinPersons int `json:"min_persons,omitzero"`
 
@@ -67,29 +74,7 @@ func (s *Members) Role(name string) *Role {
 	if level := LevelOf(name); level != auth.Open {
 		return &Role{Name: name, Level: level}
 	}
-	if d, ok := s.store.Document(RoleDocument, name); ok {
-		return readRole(d)
-	}
-	return &Role{Name: name}
-}
-
-func readRole(d governance.Document) *Role {
-	var r Role
-	if json.Unmarshal(d.Value, &r) == nil {
-		r.Level = auth.Read
-	}
-	r.Name = d.Name
-	r.IsCustom = true
-	return &r
-}
-
-func (s *Members) customRoles() []*Role {
-	roles := []*Role{}
-	for _, d := range s.store.Documents(RoleDocument) {
-		roles = append(roles, readRole(d))
-	}
-	slices.SortFunc(roles, func(a, b *Role) int { return cmp.Compare(a.Name, b.Name) })
-	return roles
+	return cmp.Or(s.roles.Find(name), &Role{Name: name})
 }
 
 // PutRole creates or changes a custom role. All projects share the roles.
@@ -110,27 +95,13 @@ func (s *Members) PutRole(c *api.Request) (any, error) {
 		return nil, api.Fail(http.StatusBadRequest, "bad_role", "min_persons must be a number from 0 to %d, not %d", maxMinPersons, r.MinPersons)
 	}
 	for i, field := range r.Hidden {
-		path, err := s.opts.FieldPath(field)
+		path, err := queries.FieldPath(field)
 		if err != nil || len(field) > maxFieldBytes {
 			return nil, api.Fail(http.StatusBadRequest, "bad_role", "%.100q is not a property; write it as in a query, such as email or user.phone", field)
 		}
 		r.Hidden[i] = path
 	}
-	r.Name = ""
-	value, err := json.Marshal(r)
-	if err != nil {
-		return nil, err
-	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	if _, exists := s.store.Document(RoleDocument, c.Name); !exists && len(s.store.Documents(RoleDocument)) >= maxRoles {
-		return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are %d roles, which is the limit", maxRoles)
-	}
-	if c.Index, err = s.store.PutDocument(c.Context, RoleDocument, c.Name, value); err != nil {
-		return nil, err
-	}
-	r.Name = c.Name
-	return &r, nil
+	return &r, s.roles.Replace(c, &r)
 }
 
 // DeleteRole deletes a custom role that nobody has.
@@ -138,19 +109,7 @@ func (s *Members) DeleteRole(c *api.Request) (any, error) {
 	if err := s.mayChangeAccount(c); err != nil {
 		return nil, err
 	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	if m := s.find(func(m *Member) bool {
-		return m.Role == c.Name || slices.Contains(slices.Collect(maps.Values(m.Projects)), c.Name)
-	}); m != nil {
-		return nil, api.Fail(http.StatusConflict, "in_use", "%s has this role; give them another one first", m.Email)
-	}
-	found, index, err := s.store.DeleteDocument(c.Context, RoleDocument, c.Name)
-	c.Index = index
-	if err == nil && !found {
-		err = api.Fail(http.StatusNotFound, "not_found", "there is no role %.100q", c.Name)
-	}
-	return map[string]bool{"deleted": true}, err
+	return s.roles.HandleDelete(c)
 }
 
 // Hides reports whether a custom role must not see a field of a query, given by its path. An object is hidden if one
@@ -163,7 +122,7 @@ func (r *Role) Hides(path string) bool {
 
 func (s *Members) errUnknownRole(role string) error {
 	names := []string{Owner, Admin, Analyst, Viewer}
-	for _, r := range s.customRoles() {
+	for _, r := range s.roles.All() {
 		names = append(names, r.Name)
 	}
 	return api.Fail(http.StatusBadRequest, "bad_member", "unknown role %.40q; use %s", role, strings.Join(names, ", "))

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"spoor/server/core/api"
@@ -131,32 +130,28 @@ func (s *Members) Open(ctx context.Context, m *Member, from Client, idToken stri
 	now := s.opts.Now()
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	all := s.sessions()
-	var old []Session
+	all := s.sessions.All()
+	var old []*Session
 	for _, session := range all {
 		if !session.Ends.After(now) && len(old) < maxCleared {
 			old = append(old, session)
 		}
 	}
 	if len(all) >= maxAllSessions {
-		old = append(old, slices.MinFunc(all, func(a, b Session) int { return a.Created.Compare(b.Created) }))
+		old = append(old, slices.MinFunc(all, func(a, b *Session) int { return a.Created.Compare(b.Created) }))
 	}
 	if own := ofMember(all, m.ID); len(own) >= MaxSessions {
 		old = append(old, own[MaxSessions-1:]...)
 	}
 	for _, session := range old {
-		if _, _, err := s.store.DeleteDocument(ctx, SessionDocument, session.ID); err != nil {
+		if err := s.sessions.Delete(ctx, session.ID); err != nil {
 			return "", err
 		}
 	}
-	value, err := json.Marshal(Session{
+	_, err = s.sessions.Put(ctx, hashOf(token), &Session{
 		Member: m.ID, Created: now.UTC().Truncate(time.Second), Ends: now.Add(auth.SessionLife).UTC().Truncate(time.Second),
 		Browser: strings.ToValidUTF8(from.Browser[:min(len(from.Browser), maxBrowserBytes)], ""), Address: from.Address.String(), IDToken: idToken,
 	})
-	if err != nil {
-		return "", err
-	}
-	_, err = s.store.PutDocument(ctx, SessionDocument, hashOf(token), value)
 	return token, err
 }
 
@@ -178,47 +173,29 @@ func (s *Members) Find(token []byte) (*Member, *Session) {
 
 // FindByID is Find for the ID of a session.
 func (s *Members) FindByID(id string) (*Member, *Session) {
-	d, ok := s.store.Document(SessionDocument, id)
-	if !ok {
+	session := s.sessions.Find(id)
+	if session == nil || !session.Ends.After(s.opts.Now()) {
 		return nil, nil
 	}
-	var session Session
-	if err := json.Unmarshal(d.Value, &session); err != nil || !session.Ends.After(s.opts.Now()) {
-		return nil, nil
-	}
-	session.ID = d.Name
 	m := s.ByID(session.Member)
 	if m == nil || m.Disabled {
 		return nil, nil
 	}
-	return m, &session
+	return m, session
 }
 
 // Close ends a session.
 func (s *Members) Close(ctx context.Context, session *Session) error {
-	_, _, err := s.store.DeleteDocument(ctx, SessionDocument, session.ID)
-	return err
-}
-
-func (s *Members) sessions() []Session {
-	var all []Session
-	for _, d := range s.store.Documents(SessionDocument) {
-		var session Session
-		if err := json.Unmarshal(d.Value, &session); err == nil {
-			session.ID = d.Name
-			all = append(all, session)
-		}
-	}
-	return all
+	return s.sessions.Delete(ctx, session.ID)
 }
 
 // sessionsOf returns the sessions of a member, newest first.
-func (s *Members) sessionsOf(id string) []Session { return ofMember(s.sessions(), id) }
+func (s *Members) sessionsOf(id string) []*Session { return ofMember(s.sessions.All(), id) }
 
 // ofMember leaves only the sessions of a member, newest first.
-func ofMember(all []Session, id string) []Session {
-	own := slices.DeleteFunc(all, func(session Session) bool { return session.Member != id })
-	slices.SortFunc(own, func(a, b Session) int { return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(a.ID, b.ID)) })
+func ofMember(all []*Session, id string) []*Session {
+	own := slices.DeleteFunc(all, func(session *Session) bool { return session.Member != id })
+	slices.SortFunc(own, func(a, b *Session) int { return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(a.ID, b.ID)) })
 	return own
 }
 
@@ -228,7 +205,7 @@ func (s *Members) endSessions(ctx context.Context, member, except string) error 
 		if session.ID == except {
 			continue
 		}
-		if _, _, err := s.store.DeleteDocument(ctx, SessionDocument, session.ID); err != nil {
+		if err := s.sessions.Delete(ctx, session.ID); err != nil {
 			return err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 
@@ -12,6 +11,8 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"spoor/server/core/api"
+	"spoor/server/core/docstore"
+	"spoor/server/delivery/destinations"
 )
 
 // Certificate says what was deleted. It names no person; whoever sent the request knows its reference.
@@ -33,27 +34,16 @@ type Place struct {
 	State string `json:"state"`
 }
 
-const (
-	secretKind = "secret" // not in archives
-	secretName = "certificates"
-)
+const secretName = "certificates"
 
 // signingKey returns the key of this server, and creates it if there is none.
 func (a *API) signingKey(ctx context.Context) (ed25519.PrivateKey, error) {
-	if d, ok := a.store.Document(secretKind, secretName); ok && len(d.Value) == ed25519.SeedSize {
-		return ed25519.NewKeyFromSeed(d.Value), nil
-	}
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	if d, ok := a.store.Document(secretKind, secretName); ok && len(d.Value) == ed25519.SeedSize {
-		return ed25519.NewKeyFromSeed(d.Value), nil
-	}
-	seed := make([]byte, ed25519.SeedSize)
-	if _, err := io.ReadFull(a.opts.Random, seed); err != nil {
+	seed, err := a.secrets.GetOrCreate(ctx, secretName, docstore.Random(a.env.Random, ed25519.SeedSize))
+	if err != nil {
 		return nil, fmt.Errorf("create a signing key: %w", err)
 	}
-	if _, err := a.store.PutDocument(ctx, secretKind, secretName, seed); err != nil {
-		return nil, err
+	if len(seed) != ed25519.SeedSize {
+		return nil, fmt.Errorf("the stored signing key has %d bytes instead of %d", len(seed), ed25519.SeedSize)
 	}
 	return ed25519.NewKeyFromSeed(seed), nil
 }
@@ -61,14 +51,14 @@ func (a *API) signingKey(ctx context.Context) (ed25519.PrivateKey, error) {
 // Certify returns the certificate of a deletion that has reached all files, signed as a JSON Web Signature with the public key in
 // its header.
 func (a *API) Certify(c *api.Request) (any, error) {
-	r, err := a.find(c.Name)
+	r, err := a.requests.Get(c.Name)
 	if err != nil {
 		return nil, err
 	}
-	if r.Erasure == "" {
+	if r.Erasure == "" || r.State != Done {
 		return nil, api.Fail(http.StatusConflict, "no_certificate", "only finished deletions have a certificate")
 	}
-	status, err := a.opts.Erasure(r.Erasure)
+	status, err := a.erasures.Status(r.Erasure)
 	if err != nil {
 		return nil, err
 	}
@@ -76,18 +66,23 @@ func (a *API) Certify(c *api.Request) (any, error) {
 		return nil, api.Fail(http.StatusConflict, "no_certificate",
 			"the data is gone from all results, but not from all files yet (%d left), which takes up to a day; try again later, or run spoor compact", status.FilesLeft)
 	}
+	if left := a.erasures.CopiesLeft(c.Context); left != nil {
+		return nil, api.Fail(http.StatusConflict, "no_certificate", "the data may still be in %v; try again later", left)
+	}
 	certificate := Certificate{
 		Statement: "All events, traits and ids of the person were deleted. The server rejects later events of this person.",
 		Request:   r.ID, Reference: r.Reference, Received: r.Received, Deleted: status.Time, EventsErased: status.EventsErased, Issued: c.Now.UTC().Truncate(time.Second),
 		Places: []Place{
 			{"Query results, exports and dead letters", "deleted"},
+			{"Alerts, queued notifications and uploaded files", "deleted"},
+			{"What members wrote, such as conditions of flags and saved queries", "not changed; edit those that name the person"},
 			{"Files of this server, and days in object storage", "deleted"},
 			{"Parquet archive, if there is one", "deleted with its next update"},
 			{"Backups of this server, if there are any", inBackups(status.BackupsLeft)},
 			{"Copies of backups in other places", "not known to the server; a restore deletes it again"},
 		},
 	}
-	for _, name := range a.opts.Destinations() {
+	for _, name := range destinations.Titles(a.env.Documents) {
 		certificate.Places = append(certificate.Places, Place{name, "received events from this server; to be asked separately"})
 	}
 	key, err := a.signingKey(c.Context)

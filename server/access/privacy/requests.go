@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -17,12 +16,35 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"spoor/server/access/erasures"
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
+	"spoor/server/core/audit"
+	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/httpd"
+	"spoor/server/core/platform"
 	"spoor/server/ingestion/governance"
 )
 
-// DocumentKind is the kind of the documents that hold requests.
-const DocumentKind = "privacy_request"
+var spec = docstore.Spec[Request]{
+	Kind: "privacy_request", Noun: "privacy request", Limits: docstore.Limits{Documents: MaxRequests, Bytes: 32 << 10},
+	NoReferences: true, Erase: forgetDeleted, Rebuild: docstore.RebuildAll,
+	Stamp: func(r *Request, name string, _ uint64) { r.ID = name },
+}
+
+// forgetDeleted removes a deleted user from a request, and finishes it unless Finish is about to.
+func forgetDeleted(_ context.Context, e *docstore.Erasure, _ string, r *Request) error {
+	if r.User == "" || e.Knows(r.User) {
+		return nil
+	}
+	r.User = ""
+	if r.State == Open && r.Erasure == "" {
+		r.State, r.Note, r.By = Done, "the user was deleted", e.By
+		r.Finished = e.Now.UTC().Truncate(time.Second)
+	}
+	return nil
+}
 
 // Kinds of requests, after the rights in the GDPR.
 const (
@@ -64,75 +86,43 @@ type Request struct {
 	Erasure   string    `json:"erasure,omitzero"` // ID of the deletion request
 }
 
-// Store stores documents.
-type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
-}
-
-// Options configure the API.
-type Options struct {
-	Random io.Reader
-	// Knows reports whether there is a user with an ID.
-	Knows func(user string) bool
-	// Delete deletes a user with all events, and returns the ID of the deletion request.
-	Delete func(c *api.Request, user, reference string) (erasure string, err error)
-	// Erasure returns the state of a deletion request.
-	Erasure func(id string) (governance.ErasureStatus, error)
-	// Destinations names the other systems that events are forwarded to.
-	Destinations func() []string
-}
-
 // API handles requests.
 type API struct {
-	store   Store
-	opts    Options
-	writing sync.Mutex
+	env        *platform.Env
+	runner     *queries.Runner
+	erasures   *erasures.API
+	governance *governance.Pipeline
+
+	requests *docstore.Collection[Request]
+	secrets  *docstore.Collection[[]byte]
+	writing  sync.Mutex // held while a request is created or finished, which can take several writes
 }
 
-// New returns the API for a store.
-func New(store Store, opts Options) *API { return &API{store: store, opts: opts} }
-
-func read(d governance.Document) (*Request, error) {
-	var r Request
-	if err := json.Unmarshal(d.Value, &r); err != nil {
-		return nil, fmt.Errorf("read privacy request %s: %w", d.Name, err)
+// Register adds the feature to a server.
+func Register(env *platform.Env, runner *queries.Runner, deletions *erasures.API, rules *governance.Pipeline) {
+	a := &API{
+		env: env, runner: runner, erasures: deletions, governance: rules,
+		requests: docstore.Open(env.Documents, &spec), secrets: docstore.Open(env.Documents, &docstore.Secrets),
 	}
-	r.ID = d.Name
-	return &r, nil
+	env.HTTP.Add([]httpd.Route{
+		{Method: "GET", Path: "/api/users/*/copy", Name: "user_copy", Key: auth.Admin, Param: httpd.PersonID, Audit: "user.copy", HTTP: a.getPersonCopy},
+		{Method: "GET", Path: "/api/privacy/requests", Name: "privacy_requests", Key: auth.Admin, JSON: a.List},
+		{Method: "POST", Path: "/api/privacy/requests", Name: "privacy_requests", Key: auth.Admin, MaxBody: httpd.SmallBody, Audit: "privacy.request", JSON: a.Create},
+		{Method: "POST", Path: "/api/privacy/requests/*/finish", Name: "privacy_finish", Key: auth.Admin, MaxBody: httpd.SmallBody, Audit: "privacy.finish", JSON: a.Finish},
+		{Method: "GET", Path: "/api/privacy/requests/*/certificate", Name: "privacy_certificate", Key: auth.Admin, Node: httpd.LeaderNode, JSON: a.Certify},
+		{Method: "GET", Path: "/api/privacy/key", Name: "privacy_key", Key: auth.Admin, Node: httpd.LeaderNode, JSON: a.PublicKey},
+		{Method: "GET", Path: "/api/privacy/scan", Name: "privacy_scan", Key: auth.Admin, JSON: a.scanForPersonalData},
+	})
 }
 
-func (a *API) find(id string) (*Request, error) {
-	d, ok := a.store.Document(DocumentKind, id)
-	if !ok {
-		return nil, api.Fail(http.StatusNotFound, "not_found", "there is no privacy request %.60q", id)
-	}
-	return read(d)
-}
-
-func (a *API) put(c *api.Request, r *Request) error {
-	stored := *r
-	stored.ID = ""
-	value, err := json.Marshal(stored)
-	if err != nil {
-		return err
-	}
-	c.Index, err = a.store.PutDocument(c.Context, DocumentKind, r.ID, value)
-	return err
+func (a *API) knows(user string) bool {
+	_, found := a.env.Store.DB.Identity().Find(user)
+	return found
 }
 
 // List returns the requests: open ones first, by their deadline, then finished ones, newest first.
 func (a *API) List(*api.Request) (any, error) {
-	list := []*Request{}
-	for _, d := range a.store.Documents(DocumentKind) {
-		r, err := read(d)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, r)
-	}
+	list := a.requests.All()
 	slices.SortFunc(list, func(a, b *Request) int {
 		if isOpen := a.State == Open; isOpen != (b.State == Open) {
 			return map[bool]int{true: -1, false: 1}[isOpen]
@@ -167,13 +157,13 @@ func (a *API) Create(c *api.Request) (any, error) {
 		return nil, api.Fail(http.StatusBadRequest, "bad_privacy_request", "the reference must be one line of at most %d bytes", maxTextBytes)
 	case r.Received.After(c.Now.Add(24 * time.Hour)):
 		return nil, api.Fail(http.StatusBadRequest, "bad_privacy_request", "the request cannot have arrived in the future")
-	case !a.opts.Knows(r.User):
+	case !a.knows(r.User):
 		return nil, api.Fail(http.StatusNotFound, "not_found", "no user has the ID %.100q; look for other ids of the person on the page Users", r.User)
 	}
 	r.Received = r.Received.UTC().Truncate(time.Second)
 	r.Due = r.Received.AddDate(0, answerWithin, 0)
 	var id [8]byte
-	if _, err := io.ReadFull(a.opts.Random, id[:]); err != nil {
+	if _, err := io.ReadFull(a.env.Random, id[:]); err != nil {
 		return nil, err
 	}
 	r.ID = hex.EncodeToString(id[:])
@@ -182,52 +172,25 @@ func (a *API) Create(c *api.Request) (any, error) {
 	if err := a.makeRoom(c); err != nil {
 		return nil, err
 	}
-	return &r, a.put(c, &r)
+	c.Name = r.ID
+	return &r, a.requests.Replace(c, &r)
 }
 
 // makeRoom deletes the oldest finished request if there are too many.
 func (a *API) makeRoom(c *api.Request) error {
-	all := a.store.Documents(DocumentKind)
-	if len(all) < MaxRequests {
+	if a.requests.Len() < MaxRequests {
 		return nil
 	}
 	var oldest *Request
-	for _, d := range all {
-		if r, err := read(d); err == nil && r.State != Open && (oldest == nil || r.Finished.Before(oldest.Finished)) {
+	for _, r := range a.requests.All() {
+		if r.State != Open && (oldest == nil || r.Finished.Before(oldest.Finished)) {
 			oldest = r
 		}
 	}
 	if oldest == nil {
-		return api.Fail(http.StatusConflict, "too_many_documents", "there are %d open privacy requests, which is the limit", len(all))
+		return api.Fail(http.StatusConflict, "too_many_documents", "there are %d open privacy requests, which is the limit", MaxRequests)
 	}
-	_, _, err := a.store.DeleteDocument(c.Context, DocumentKind, oldest.ID)
-	return err
-}
-
-// ForgetDeleted removes users who were deleted from their requests, and finishes those.
-func (a *API) ForgetDeleted(c *api.Request) error {
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	return a.forgetDeleted(c, "")
-}
-
-// forgetDeleted leaves out the request with the ID except. The caller holds writing.
-func (a *API) forgetDeleted(c *api.Request, except string) error {
-	for _, d := range a.store.Documents(DocumentKind) {
-		r, err := read(d)
-		if err != nil || r.ID == except || r.User == "" || a.opts.Knows(r.User) {
-			continue
-		}
-		r.User = ""
-		if r.State == Open {
-			r.State, r.Note, r.By = Done, "the user was deleted", c.Caller
-			r.Finished = c.Now.UTC().Truncate(time.Second)
-		}
-		if err := a.put(c, r); err != nil {
-			return err
-		}
-	}
-	return nil
+	return a.requests.Delete(audit.Without(c.Context), oldest.ID)
 }
 
 // Finish ends a request. It deletes the user of a deletion request; what other requests ask for is done before.
@@ -243,7 +206,7 @@ func (a *API) Finish(c *api.Request) (any, error) {
 	}
 	a.writing.Lock()
 	defer a.writing.Unlock()
-	r, err := a.find(c.Name)
+	r, err := a.requests.Get(c.Name)
 	switch {
 	case err != nil:
 		return nil, err
@@ -255,20 +218,36 @@ func (a *API) Finish(c *api.Request) (any, error) {
 		return nil, api.Fail(http.StatusBadRequest, "bad_privacy_request", "say in the note why the request is refused; the person has a right to know")
 	}
 	if r.Kind == Deletion && !body.Refuse {
-		if r.Erasure, err = a.opts.Delete(c, r.User, cmp.Or(r.Reference, r.ID)); err != nil {
+		if err := a.deleteUser(c, r); err != nil {
 			return nil, err
 		}
-		if err := a.forgetDeleted(c, r.ID); err != nil {
+	}
+	return a.requests.Save(c, func(*Request) (*Request, error) {
+		r, err := a.requests.Get(c.Name) // again: it may have lost its user
+		if err != nil {
 			return nil, err
 		}
-		r.User = ""
+		r.State = Done
+		if body.Refuse {
+			r.State = Refused
+		} else if r.Kind == Deletion {
+			r.User = ""
+		}
+		r.Note, r.By, r.Finished = body.Note, c.Caller, c.Now.UTC().Truncate(time.Second)
+		return r, nil
+	})
+}
+
+// deleteUser deletes the user of a request. The ID of the deletion is stored first, so that a request that fails halfway can be
+// finished again and still gets its certificate.
+func (a *API) deleteUser(c *api.Request, r *Request) error {
+	id := cmp.Or(r.Erasure, erasures.NewID())
+	err := a.requests.Update(audit.Without(c.Context), r.ID, func(stored *Request) error {
+		stored.Erasure = id
+		return nil
+	})
+	if err != nil || r.User == "" {
+		return err
 	}
-	r.State = Done
-	if body.Refuse {
-		r.State = Refused
-	}
-	r.Note = body.Note
-	r.By = c.Caller
-	r.Finished = c.Now.UTC().Truncate(time.Second)
-	return r, a.put(c, r)
+	return a.erasures.DeletePerson(c, id, r.User, cmp.Or(r.Reference, r.ID))
 }

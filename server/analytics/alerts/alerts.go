@@ -5,12 +5,11 @@
 // is what the query returns at that moment, with late, duplicate and deleted events as they are in every other result.
 // A change of state is committed to the log together with the notifications that it needs; they are sent after that,
 // and removed from the log when they have arrived. So a new leader repeats none that is done and forgets none that is
-// not. The alerts, their states and the channels are documents.
+// not. The alerts and their states are documents.
 package alerts
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"sync"
@@ -18,22 +17,38 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
+	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/httpd"
+	"spoor/server/core/platform"
+	"spoor/server/core/tasks"
+	"spoor/server/delivery/channels"
 	"spoor/server/delivery/notify"
-	"spoor/server/ingestion/governance"
 )
 
-// Kinds of documents.
-const (
-	AlertDocument   = "alert"
-	StateDocument   = "alert_state" // one for each alert that has ever changed its state
-	ChannelDocument = "channel"
-)
+// Definitions declares the alerts.
+var Definitions = docstore.Spec[Alert]{
+	Kind: "alert", Noun: "alert", ErrorCode: "bad_alert",
+	Limits: docstore.Limits{Documents: MaxAlerts, Bytes: 128 << 10, Versions: docstore.DefaultVersions},
+	References: func(a *Alert) []docstore.Ref {
+		return append(queries.Refs(a.Query), docstore.RefsTo(channels.Spec.Kind, a.Channels...)...)
+	},
+	Serves: docstore.Always[Alert], NoPersonalData: true, Rebuild: docstore.RebuildAll,
+	Stamp: func(a *Alert, name string, version uint64) { a.Name, a.Index = name, version },
+}
+
+// stateSpec has a document for each alert that has ever changed its state.
+var stateSpec = docstore.Spec[state]{
+	Kind: "alert_state", Noun: "state of an alert", PartOf: Definitions.Kind, Limits: docstore.Limits{Documents: MaxAlerts, Bytes: docstore.MaxBytes},
+	NoReferences: true, Erase: eraseGroups, Rebuild: docstore.RebuildAll, Decode: decodeState,
+}
 
 // Limits of alerts.
 const (
 	MaxAlerts     = 500
-	MaxChannels   = 100 // also of one alert
+	MaxChannels   = 100 // of one alert
 	MaxTitleBytes = 200
 	MaxQueryBytes = 16 << 10
 	MaxFor        = 24 * time.Hour
@@ -42,17 +57,6 @@ const (
 	// MinUnusualWindow leaves a preview room for the weeks before it.
 	MinUnusualWindow = 5 * time.Minute
 )
-
-// Store keeps documents and runs queries.
-type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
-	// ParseMeasure parses the query of an alert: a trend with one value, or one for each group, and a range such as
-	// `last 15m`.
-	ParseMeasure(text string) (Measure, error)
-}
 
 // Measure is a number that changes over time, or one for each group.
 type Measure interface {
@@ -95,51 +99,55 @@ type Options struct {
 	Sender *notify.Sender
 	Log    *slog.Logger
 	Now    func() time.Time
-	Leads  func() error // nil while this node decides on writes
 	// Dashboard is the URL of the dashboard, for links in messages; may be empty.
 	Dashboard string
-	// OtherUses returns the names of the reports that go to a channel.
-	OtherUses func(channel string) []string
+	// ParseMeasure parses the query of an alert: a trend with one value, or one for each group, and a range such as `last 15m`.
+	ParseMeasure func(text string) (Measure, error)
+	// LastDeletion is store.Store.LastDeletion.
+	LastDeletion func() (uint64, error)
 }
 
 // Alerts handles requests, and watches the alerts while this node leads.
 type Alerts struct {
 	Options
-	store Store
-	// writing is held from reading a document until its change is stored.
-	writing sync.Mutex
+	alerts   *docstore.Collection[Alert]
+	states   *docstore.Collection[state]
+	channels *docstore.Collection[notify.Channel]
+	outbox   tasks.Outbox // by the ID of the notification
 
 	mu       sync.Mutex
 	observed map[string]*observation // by alert
-	sending  map[string]*attempt     // by ID of the notification
-
-	begun    map[string]bool // alerts that are being checked, or wait for it
-	checking chan struct{}   // held by checks that run
+	begun    map[string]bool         // alerts that are being checked, or wait for it
+	checking chan struct{}           // held by checks that run
 	checks   sync.WaitGroup
-
-	deliveries sync.WaitGroup
 }
 
-// New returns the alerts of a store. Call Watch to let them work.
-func New(store Store, opts Options) *Alerts {
+// New returns the alerts of a store. Watch lets them work.
+func New(documents *docstore.Store, opts Options) *Alerts {
 	return &Alerts{
-		Options: opts, store: store, observed: map[string]*observation{}, sending: map[string]*attempt{},
-		begun: map[string]bool{}, checking: make(chan struct{}, maxChecking),
+		Options: opts, alerts: docstore.Open(documents, &Definitions), states: docstore.Open(documents, &stateSpec),
+		channels: docstore.Open(documents, &channels.Spec),
+		outbox:   tasks.Outbox{Log: opts.Log, Now: time.Now, MaxSending: maxSending, FirstPause: firstPause, MaxPause: maxPause},
+		observed: map[string]*observation{}, begun: map[string]bool{}, checking: make(chan struct{}, maxChecking),
 	}
 }
 
-func (a *Alerts) read(d governance.Document) (*Alert, error) {
-	var alert Alert
-	err := json.Unmarshal(d.Value, &alert)
-	if err == nil {
-		err = a.prepare(&alert)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("alert %q cannot be used any more, save it again: %w", d.Name, err)
-	}
-	alert.Name = d.Name
-	alert.Index = d.Index
-	return &alert, nil
+// Register adds the feature to a server.
+func Register(env *platform.Env, runner *queries.Runner, sender *notify.Sender) {
+	a := New(env.Documents, Options{
+		Sender: sender, Log: env.Log, Now: env.Now, Dashboard: env.DashboardURL, LastDeletion: env.Store.LastDeletion,
+		ParseMeasure: func(text string) (Measure, error) { return parseMeasure(runner.Engine, runner.ReadFailure, text) },
+	})
+	env.Tasks.OnLeader(a.Watch())
+	env.HTTP.AddMetrics(env.IfLeader(a.WriteMetrics))
+	// The leader knows the latest values.
+	env.HTTP.Add([]httpd.Route{
+		{Method: "GET", Path: "/api/alerts", Name: "alerts", Key: auth.Read, Node: httpd.LeaderNode, JSON: a.List},
+		{Method: "POST", Path: "/api/alerts/*/preview", Name: "alert_preview", Key: auth.Read, MaxBody: httpd.SmallBody, RunsQueries: true, JSON: a.Preview},
+		{Method: "GET", Path: "/api/alerts/*", Name: "alert", Key: auth.Read, Node: httpd.LeaderNode, JSON: a.Get},
+		{Method: "PUT", Path: "/api/alerts/*", Name: "alert", Key: auth.Edit, MaxBody: httpd.SmallBody, Versioned: true, Audit: "alert.save", JSON: a.Put},
+		{Method: "DELETE", Path: "/api/alerts/*", Name: "alert", Key: auth.Edit, Versioned: true, Audit: "alert.delete", JSON: a.Delete},
+	})
 }
 
 // prepare parses the parts of an alert that are text.
@@ -150,7 +158,7 @@ func (a *Alerts) prepare(alert *Alert) (err error) {
 			return invalid("for must be a duration such as 10m, and at most %d hours", int(MaxFor.Hours()))
 		}
 	}
-	alert.measure, err = a.store.ParseMeasure(alert.Query)
+	alert.measure, err = a.ParseMeasure(alert.Query)
 	if err != nil {
 		return err
 	}
@@ -195,11 +203,6 @@ func (a *Alerts) decode(body []byte) (*Alert, error) {
 	if alert.Channels == nil {
 		alert.Channels = []string{}
 	}
-	for _, name := range alert.Channels {
-		if _, ok := a.store.Document(ChannelDocument, name); !ok {
-			return nil, invalid("unknown channel %.100q; create it with PUT /api/channels/NAME", name)
-		}
-	}
 	return &alert, a.prepare(&alert)
 }
 
@@ -213,44 +216,31 @@ func checkTitle(text string) error {
 // List returns all alerts with their states, sorted by name.
 func (a *Alerts) List(*api.Request) (any, error) {
 	list := []Status{}
-	for _, d := range a.store.Documents(AlertDocument) {
-		list = append(list, a.status(d))
+	for _, alert := range a.alerts.All() {
+		list = append(list, a.status(alert))
 	}
 	return map[string][]Status{"alerts": list}, nil
 }
 
 // Get returns an alert with its state.
 func (a *Alerts) Get(c *api.Request) (any, error) {
-	d, ok := a.store.Document(AlertDocument, c.Name)
-	if !ok {
-		return nil, unknownAlert(c.Name)
+	alert, err := a.alerts.Read(c)
+	if err != nil {
+		return nil, err
 	}
-	return a.status(d), nil
-}
-
-func unknownAlert(name string) error {
-	return api.Fail(http.StatusNotFound, "not_found", "unknown alert %.100q; GET /api/alerts lists them", name)
+	return a.status(alert), nil
 }
 
 // Put creates or replaces an alert. Its state remains.
 func (a *Alerts) Put(c *api.Request) (any, error) {
-	a.writing.Lock()
-	defer a.writing.Unlock()
 	alert, err := a.decode(c.Body)
 	if err != nil {
 		return nil, err
 	}
-	if _, exists := a.store.Document(AlertDocument, c.Name); !exists && len(a.store.Documents(AlertDocument)) >= MaxAlerts {
-		return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are already %d alerts; delete some", MaxAlerts)
-	}
-	value, err := json.Marshal(alert)
-	if err != nil {
+	if err := a.alerts.Replace(c, alert); err != nil {
 		return nil, err
 	}
-	if c.Index, err = a.store.PutDocument(c.Context, AlertDocument, c.Name, value); err != nil {
-		return nil, err
-	}
-	s := a.status(governance.Document{Name: c.Name, Value: value, Index: c.Index})
+	s := a.status(alert)
 	ctx, cancel := context.WithTimeout(c.Context, checkTimeout)
 	defer cancel()
 	values, _ := alert.measure.Values(ctx, a.Now().Add(-alert.measure.Window()), a.Now()) // an error comes back with the next check
@@ -260,17 +250,10 @@ func (a *Alerts) Put(c *api.Request) (any, error) {
 
 // Delete deletes an alert and its history.
 func (a *Alerts) Delete(c *api.Request) (any, error) {
-	a.closeIncidents(c.Context, c.Name)
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	err := c.Delete(a.store, AlertDocument, unknownAlert(c.Name))
-	if err != nil {
-		return nil, err
+	wasFiring := a.states.Value(c.Name).Firing
+	alert, err := a.alerts.Remove(c)
+	if alert != nil && wasFiring {
+		a.closeIncidents(c.Context, alert)
 	}
-	if _, exists := a.store.Document(StateDocument, c.Name); exists {
-		if _, c.Index, err = a.store.DeleteDocument(c.Context, StateDocument, c.Name); err != nil {
-			return nil, err
-		}
-	}
-	return map[string]bool{"deleted": true}, nil
+	return api.Deleted, err
 }

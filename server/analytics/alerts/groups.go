@@ -231,8 +231,8 @@ func (alert *Alert) readGroups(ctx context.Context, known knownGroups, s *state,
 	return list, more, nil
 }
 
-// story says what has happened to groups, and which others still fire.
-func (alert *Alert) story(changed []groupReading, still []Key) string {
+// summary says what has happened to groups, and which others still fire.
+func (alert *Alert) summary(changed []groupReading, still []Key) string {
 	if len(changed) == 1 && changed[0].Key == Whole && len(still) == 0 {
 		return alert.explain(changed[0])
 	}

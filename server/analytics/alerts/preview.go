@@ -99,7 +99,7 @@ func (r *rehearsal) check(p *Preview, end time.Time) error {
 		}
 	}
 	if len(begun) > 0 {
-		p.Fired = append(p.Fired, Incident{From: end.UTC(), Text: r.alert.story(begun, nil)})
+		p.Fired = append(p.Fired, Incident{From: end.UTC(), Text: r.alert.summary(begun, nil)})
 	}
 	return nil
 }

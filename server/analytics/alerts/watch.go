@@ -13,7 +13,8 @@ import (
 	"github.com/google/uuid"
 
 	"spoor/server/core/api"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
+	"spoor/server/core/tasks"
 )
 
 // state is the document with the state of an alert.
@@ -26,6 +27,9 @@ type state struct {
 	Changes []Change      `json:"changes"` // newest first
 	// Pending are the notifications that have not arrived yet.
 	Pending []notification `json:"pending,omitzero"`
+	// Named are the groups that the texts of changes and notifications name, if AllNamed is set. See eraseGroups.
+	Named    []Key `json:"named,omitzero"`
+	AllNamed bool  `json:"all_named,omitzero"`
 }
 
 type firingGroup struct {
@@ -84,6 +88,7 @@ const (
 // observation is what the leader knows about an alert. It is not in the log.
 type observation struct {
 	index    uint64 // version of the alert
+	deletion uint64 // the last one before the values were read
 	next     time.Time
 	checked  time.Time
 	readings []groupReading
@@ -103,22 +108,20 @@ const (
 	idleShare = 10
 )
 
-// Watch checks the alerts until ctx ends.
-func (a *Alerts) Watch(ctx context.Context) {
-	defer a.deliveries.Wait()
-	defer a.checks.Wait()
-	api.Repeat(ctx, a.Log, tick, func() {
-		if a.Leads() != nil {
-			a.forget()
-			return
-		}
+// Watch returns the job that checks the alerts and sends their notifications.
+func (a *Alerts) Watch() tasks.Job {
+	run := func(ctx context.Context) error {
 		a.startChecks(ctx)
 		a.sendPending(ctx)
-	})
+		return nil
+	}
+	return tasks.Job{Name: "check alerts", Every: tick, Run: run, Stop: a.forget}
 }
 
 // forget drops what the leader knows, because this node leads no longer.
 func (a *Alerts) forget() {
+	a.checks.Wait()
+	a.outbox.Wait()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	clear(a.observed)
@@ -132,14 +135,15 @@ func (a *Alerts) CheckAll(ctx context.Context) {
 
 // startChecks begins to check the alerts that are due. A slow one does not delay the others.
 func (a *Alerts) startChecks(ctx context.Context) {
-	documents := a.store.Documents(AlertDocument)
+	documents := a.alerts.AllStored()
+	deletion := a.lastDeletion()
 	for _, d := range documents {
-		if !a.beginCheck(d) {
+		if !a.beginCheck(d, deletion) {
 			continue
 		}
 		a.checks.Go(func() {
 			a.checking <- struct{}{}
-			err := api.Try(a.Log, func() error {
+			err := tasks.Try(a.Log, func() error {
 				if ctx.Err() == nil {
 					a.check(ctx, d, len(documents))
 				}
@@ -157,18 +161,18 @@ func (a *Alerts) startChecks(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for name := range a.observed {
-		if !slices.ContainsFunc(documents, func(d governance.Document) bool { return d.Name == name }) {
+		if !slices.ContainsFunc(documents, func(d docstore.Document) bool { return d.Name == name }) {
 			delete(a.observed, name)
 		}
 	}
 }
 
 // beginCheck reports whether an alert is due, and marks it as being checked.
-func (a *Alerts) beginCheck(d governance.Document) bool {
+func (a *Alerts) beginCheck(d docstore.Document, deletion uint64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	o := a.observed[d.Name]
-	isDue := o == nil || o.index != d.Index || !a.Now().Before(o.next)
+	isDue := o == nil || o.index != d.Index || o.err == nil && o.deletion != deletion || !a.Now().Before(o.next)
 	if !isDue || a.begun[d.Name] {
 		return false
 	}
@@ -178,15 +182,19 @@ func (a *Alerts) beginCheck(d governance.Document) bool {
 
 // check runs the query of an alert, and changes its state if the condition has long enough been different.
 // The more alerts there are, the longer the pause until the next check of a slow one.
-func (a *Alerts) check(ctx context.Context, d governance.Document, alerts int) {
+func (a *Alerts) check(ctx context.Context, d docstore.Document, alerts int) {
 	began := time.Now()
 	now := a.Now()
-	alert, err := a.read(d)
+	alert, err := a.alerts.Get(d.Name)
+	if err == nil {
+		d.Index = alert.Index
+		err = a.prepare(alert)
+	}
 	if err != nil {
 		a.observe(d, observation{next: now.Add(maxInterval), err: err}, &state{})
 		return
 	}
-	s := a.state(d.Name)
+	s := a.states.Value(d.Name)
 	o := a.measure(ctx, alert, &s, now)
 	o.next = now.Add(min(max(minInterval, time.Duration(idleShare*alerts)*time.Since(began)), maxInterval))
 	o = a.observe(d, o, &s)
@@ -196,7 +204,7 @@ func (a *Alerts) check(ctx context.Context, d governance.Document, alerts int) {
 	if len(changed) == 0 || isCollecting {
 		return
 	}
-	if err := a.change(ctx, alert, changed, now, muted); err != nil && ctx.Err() == nil {
+	if err := a.change(ctx, alert, changed, &o, muted); err != nil && ctx.Err() == nil {
 		a.Log.Warn("cannot store the state of an alert; retrying", "alert", d.Name, "error", err)
 	}
 	a.sendPendingOf(ctx, d.Name)
@@ -206,7 +214,7 @@ func (a *Alerts) check(ctx context.Context, d governance.Document, alerts int) {
 func (a *Alerts) measure(ctx context.Context, alert *Alert, s *state, now time.Time) observation {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	o := observation{checked: now}
+	o := observation{checked: now, deletion: a.lastDeletion()}
 	if last := a.observation(alert.Name, alert.Index); last != nil {
 		o.groups = last.groups
 	}
@@ -216,8 +224,20 @@ func (a *Alerts) measure(ctx context.Context, alert *Alert, s *state, now time.T
 	return o
 }
 
-// observation returns the last one of this version of an alert, if any.
+// observation returns the last one of this version of an alert, if any. Its groups must not outlive a deletion.
 func (a *Alerts) observation(name string, index uint64) *observation {
+	if o := a.lastObservation(name, index); o != nil && (o.err != nil || o.deletion == a.lastDeletion()) {
+		return o
+	}
+	return nil
+}
+
+func (a *Alerts) lastDeletion() uint64 {
+	index, _ := a.LastDeletion() // if it fails, so does the query
+	return index
+}
+
+func (a *Alerts) lastObservation(name string, index uint64) *observation {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if o := a.observed[name]; o != nil && o.index == index {
@@ -227,8 +247,8 @@ func (a *Alerts) observation(name string, index uint64) *observation {
 }
 
 // observe remembers the result of a check, and since when values have not fitted the state.
-func (a *Alerts) observe(d governance.Document, o observation, s *state) observation {
-	last := a.observation(d.Name, d.Index)
+func (a *Alerts) observe(d docstore.Document, o observation, s *state) observation {
+	last := a.lastObservation(d.Name, d.Index)
 	o.index = d.Index
 	o.differs = map[Key]time.Time{}
 	if last != nil && o.err != nil {
@@ -276,8 +296,14 @@ func (o *observation) changed(s *state, wait time.Duration, muted bool) (list []
 }
 
 // change commits the new states of groups, with one notification for each channel.
-func (a *Alerts) change(ctx context.Context, alert *Alert, changed []groupReading, now time.Time, muted bool) error {
-	return a.updateState(ctx, alert.Name, func(s *state) {
+func (a *Alerts) change(ctx context.Context, alert *Alert, changed []groupReading, o *observation, muted bool) error {
+	return a.updateState(ctx, alert.Name, func(s *state) error {
+		// A deletion is applied before eraseGroups runs, under the same lock as this. So either it sees this change, or this sees it.
+		if a.lastDeletion() != o.deletion {
+			return nil // the next check reads the values again
+		}
+		s.AllNamed = s.AllNamed || len(s.Changes) == 0
+		defer s.noteNamed(changed)
 		var told []groupReading
 		for _, r := range changed {
 			wasKnown := s.set(r.Key, r.Met, r.Met && muted)
@@ -285,13 +311,13 @@ func (a *Alerts) change(ctx context.Context, alert *Alert, changed []groupReadin
 				told = append(told, r)
 			}
 		}
-		c := Change{At: now.UTC(), Firing: changed[0].Met, Text: alert.story(changed, s.others(changed)), Muted: muted}
+		c := Change{At: o.checked.UTC(), Firing: changed[0].Met, Text: alert.summary(changed, s.others(changed)), Muted: muted}
 		s.Changes = append([]Change{c}, s.Changes[:min(len(s.Changes), maxChanges-1)]...)
 		if len(told) == 0 {
-			return
+			return nil
 		}
 		others := s.others(told)
-		n := notification{At: c.At, Firing: told[0].Met, Text: alert.story(told, others), OthersFire: len(others) > 0}
+		n := notification{At: c.At, Firing: told[0].Met, Text: alert.summary(told, others), OthersFire: len(others) > 0}
 		if alert.measure.Limit() > 0 {
 			n.Groups = namesOf(keysLike(told, n.Firing), maxTitleGroups)
 		}
@@ -300,6 +326,7 @@ func (a *Alerts) change(ctx context.Context, alert *Alert, changed []groupReadin
 			s.Pending = append(s.Pending, n)
 		}
 		s.Pending = s.Pending[max(0, len(s.Pending)-maxPending):]
+		return nil
 	})
 }
 
@@ -324,34 +351,20 @@ func keysLike(list []groupReading, firing bool) (keys []Key) {
 	return keys
 }
 
-func (a *Alerts) state(name string) state {
-	s := state{}
-	if d, ok := a.store.Document(StateDocument, name); ok {
-		_ = json.Unmarshal(d.Value, &s) // one of a later version counts as none
-	}
+func decodeState(value []byte) (*state, error) {
+	s := &state{}
+	err := json.Unmarshal(value, s)
 	if s.Firing && s.Groups == nil {
 		s.Groups = []firingGroup{{Whole, s.Silent}}
 	}
-	return s
+	return s, err
 }
 
 // updateState changes the state of an alert, unless the alert was deleted.
-func (a *Alerts) updateState(ctx context.Context, name string, change func(*state)) error {
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	if _, exists := a.store.Document(AlertDocument, name); !exists {
-		return nil
-	}
-	s := a.state(name)
-	change(&s)
-	value, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
+func (a *Alerts) updateState(ctx context.Context, name string, change func(*state) error) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	_, err = a.store.PutDocument(ctx, StateDocument, name, value)
-	return err
+	return a.states.Update(ctx, name, change)
 }
 
 // Status is an alert as the API shows it.
@@ -388,16 +401,13 @@ type GroupStatus struct {
 // severity sorts states.
 var severity = map[string]int{"unknown": 0, "ok": 1, "pending": 2, "firing": 3}
 
-func (a *Alerts) status(d governance.Document) Status {
-	s := Status{State: "unknown", Changes: []Change{}}
-	alert, err := a.read(d)
-	if err != nil {
-		_ = json.Unmarshal(d.Value, &s.Alert)
-		s.Name, s.Index, s.Error = d.Name, d.Index, err.Error()
+func (a *Alerts) status(alert *Alert) Status {
+	s := Status{Alert: *alert, State: "unknown", Changes: []Change{}}
+	if err := a.prepare(alert); err != nil {
+		s.Error = fmt.Sprintf("alert %q cannot be used any more, save it again: %v", alert.Name, err)
 		return s
 	}
-	s.Alert = *alert
-	stored := a.state(d.Name)
+	stored := a.states.Value(alert.Name)
 	if stored.Changes != nil {
 		s.Changes = stored.Changes
 	}
@@ -405,7 +415,7 @@ func (a *Alerts) status(d governance.Document) Status {
 		s.State = "firing"
 	}
 	s.Waiting = a.waiting(&stored)
-	o := a.observation(d.Name, d.Index)
+	o := a.observation(alert.Name, alert.Index)
 	if o == nil {
 		return s
 	}
@@ -449,15 +459,13 @@ func (r groupReading) status(stored *state) GroupStatus {
 
 // waiting returns the errors of notifications that will be sent again, by channel.
 func (a *Alerts) waiting(stored *state) map[string]string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
 	var errors map[string]string
 	for _, n := range stored.Pending {
-		if try := a.sending[n.ID]; try != nil && try.err != nil {
+		if err := a.outbox.Failure(n.ID).Err; err != nil {
 			if errors == nil {
 				errors = map[string]string{}
 			}
-			errors[n.Channel] = try.err.Error()
+			errors[n.Channel] = err.Error()
 		}
 	}
 	return errors
@@ -483,12 +491,9 @@ func (n notification) title(alert string) string {
 
 // WriteMetrics writes the latest value and the state of each alert in Prometheus's format. Only the leader knows them.
 func (a *Alerts) WriteMetrics(out io.Writer) {
-	if a.Leads() != nil {
-		return
-	}
-	for _, d := range a.store.Documents(AlertDocument) {
-		s := a.status(d)
-		label := api.EscapeLabel(d.Name)
+	for _, alert := range a.alerts.All() {
+		s := a.status(alert)
+		label := api.EscapeLabel(alert.Name)
 		firing := 0
 		if s.State == "firing" {
 			firing = 1
@@ -507,7 +512,7 @@ func (a *Alerts) WriteMetrics(out io.Writer) {
 }
 
 // FiresSince reports whether an alert fires, and has begun to after a time.
-func (a *Alerts) FiresSince(name string, after time.Time) bool {
-	s := a.state(name)
+func FiresSince(documents *docstore.Store, name string, after time.Time) bool {
+	s := docstore.Open(documents, &stateSpec).Value(name)
 	return s.Firing && slices.ContainsFunc(s.Changes, func(c Change) bool { return c.Firing && c.At.After(after) })
 }

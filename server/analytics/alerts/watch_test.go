@@ -19,8 +19,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server/core/api"
+	"spoor/server/core/docstore"
+	"spoor/server/core/docstore/docstoretest"
+	"spoor/server/delivery/channels"
 	"spoor/server/delivery/notify"
-	"spoor/server/ingestion/governance"
 )
 
 // world is a log of documents, a number that changes, and a webhook.
@@ -28,8 +30,7 @@ type world struct {
 	t *testing.T
 
 	mu        sync.Mutex
-	documents map[string]governance.Document
-	index     uint64
+	documents *docstore.Store
 	now       time.Time
 	value     float64
 	groups    func(end time.Time) map[string]float64 // instead of value
@@ -38,7 +39,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) (*world, *httptest.Server) {
-	w := &world{t: t, documents: map[string]governance.Document{}, now: monday, value: 5}
+	w := &world{t: t, documents: docstoretest.New(), now: monday, value: 5}
 	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		var body struct{ ID, Title string }
 		if json.NewDecoder(r.Body).Decode(&body) != nil {
@@ -53,44 +54,6 @@ func newWorld(t *testing.T) (*world, *httptest.Server) {
 	}))
 	t.Cleanup(server.Close)
 	return w, server
-}
-
-func (w *world) PutDocument(ctx context.Context, kind, name string, value []byte) (uint64, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if ctx.Err() != nil { // a node that leads no longer commits nothing
-		return 0, ctx.Err()
-	}
-	w.index++
-	w.documents[kind+"/"+name] = governance.Document{Name: name, Value: value, Index: w.index}
-	return w.index, nil
-}
-
-func (w *world) DeleteDocument(_ context.Context, kind, name string) (bool, uint64, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	_, ok := w.documents[kind+"/"+name]
-	delete(w.documents, kind+"/"+name)
-	w.index++
-	return ok, w.index, nil
-}
-
-func (w *world) Document(kind, name string) (governance.Document, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	d, ok := w.documents[kind+"/"+name]
-	return d, ok
-}
-
-func (w *world) Documents(kind string) (out []governance.Document) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for k, d := range w.documents {
-		if strings.HasPrefix(k, kind+"/") {
-			out = append(out, d)
-		}
-	}
-	return out
 }
 
 func (w *world) ParseMeasure(string) (Measure, error) {
@@ -111,10 +74,10 @@ func (w *world) set(change func()) {
 }
 
 func (w *world) leader() *Alerts {
-	return New(w, Options{
+	return New(w.documents, Options{
 		Sender: notify.NewSender(notify.Options{AllowPrivate: true}), Log: slog.New(slog.DiscardHandler),
-		Now:   func() time.Time { w.mu.Lock(); defer w.mu.Unlock(); return w.now },
-		Leads: func() error { return nil },
+		Now:          func() time.Time { w.mu.Lock(); defer w.mu.Unlock(); return w.now },
+		ParseMeasure: w.ParseMeasure, LastDeletion: func() (uint64, error) { return 0, nil },
 	})
 }
 
@@ -124,12 +87,18 @@ func (w *world) put(put func(*api.Request) (any, error), name, format string, ar
 	require.NoError(w.t, err)
 }
 
+func (w *world) putChannel(r *api.Request) (any, error) {
+	var c notify.Channel
+	require.NoError(w.t, json.Unmarshal(r.Body, &c))
+	return nil, docstore.Open(w.documents, &channels.Spec).Replace(r, &c)
+}
+
 // settle sends until nothing is pending.
 func (w *world) settle(ctx context.Context, a *Alerts) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool {
 		a.sendPending(ctx)
-		return len(a.state("buys").Pending) == 0
+		return len(a.states.Value("buys").Pending) == 0
 	}, 5*time.Second, time.Millisecond)
 }
 
@@ -151,7 +120,7 @@ const (
 func TestAnAlertWaitsForItsTimeAndTellsEachChangeOnce(t *testing.T) {
 	w, server := newWorld(t)
 	a := w.leader()
-	w.put(a.PutChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
+	w.put(w.putChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
 	w.put(a.Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"for":"5m","channels":["team"]}`)
 	pass := func(minutes int, value float64) string {
 		for range minutes * 6 {
@@ -159,7 +128,7 @@ func TestAnAlertWaitsForItsTimeAndTellsEachChangeOnce(t *testing.T) {
 			a.CheckAll(t.Context())
 		}
 		w.settle(t.Context(), a)
-		return a.status(w.documents["alert/buys"]).State
+		return a.status(a.alerts.Find("buys")).State
 	}
 	require.Equal(t, "ok", pass(10, 3))
 	require.Equal(t, "pending", pass(3, 0))
@@ -178,7 +147,7 @@ func TestAnAlertWaitsForItsTimeAndTellsEachChangeOnce(t *testing.T) {
 func TestAMutedAlertIsToldWhenItStillFiresAfterwards(t *testing.T) {
 	w, server := newWorld(t)
 	a := w.leader()
-	w.put(a.PutChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
+	w.put(w.putChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
 	mute := func(d time.Duration) {
 		w.put(a.Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":["team"],"muted_until":%q}`,
 			w.now.Add(d).Format(time.RFC3339))
@@ -207,7 +176,7 @@ func TestNoChangeIsLostWhateverHappensToLeaders(t *testing.T) {
 	for seed := range uint64(10) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		w, server := newWorld(t)
-		w.put(w.leader().PutChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
+		w.put(w.putChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
 		w.put(w.leader().Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":["team"]}`)
 		var want []string
 		for i := range 20 {
@@ -253,7 +222,7 @@ func TestGroupsThatChangeTogetherAreOneMessage(t *testing.T) {
 		}
 		return values
 	}
-	w.put(w.leader().PutChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
+	w.put(w.putChannel, "team", `{"type":"webhook","url":%q}`, server.URL)
 	w.put(w.leader().Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":["team"]}`)
 	pass := func(d time.Duration, change map[string]bool) []string {
 		w.received = nil
@@ -270,10 +239,10 @@ func TestGroupsThatChangeTogetherAreOneMessage(t *testing.T) {
 	require.Equal(t, []string{"Alert: No purchases (DE, FR)"}, pass(time.Minute, map[string]bool{"DE": true, "FR": true}))
 	require.Empty(t, pass(20*time.Second, map[string]bool{"IT": true}), "others are collected for a minute")
 	require.Equal(t, []string{"Alert: No purchases (IT)"}, pass(2*time.Minute, map[string]bool{"FR": false}))
-	state := w.leader().state("buys")
+	state := w.leader().states.Value("buys")
 	require.Equal(t, "IT: The value is 0, below 1.\nFR: The value is 7, no longer below 1.\nStill firing: DE.", state.Changes[0].Text)
 	require.Equal(t, []string{"Resolved: No purchases (DE, IT)"}, pass(4*time.Minute, map[string]bool{"DE": false, "IT": false}))
-	require.False(t, w.leader().state("buys").Firing)
+	require.False(t, w.leader().states.Value("buys").Firing)
 
 	require.Len(t, pass(4*time.Minute, map[string]bool{"DE": true}), 1)
 	w.groups = nil // the query is changed to one without groups
@@ -284,13 +253,13 @@ func TestAPreviewFindsTheIncidentsOfTheMonth(t *testing.T) {
 	w, _ := newWorld(t)
 	a := w.leader()
 	outage := monday.AddDate(0, 0, -10)
-	store := previewStore{w, fakeMeasure{window: time.Hour, value: func(end time.Time) float64 {
+	measure := fakeMeasure{window: time.Hour, value: func(end time.Time) float64 {
 		if end.After(outage) && !end.After(outage.Add(3*time.Hour)) {
 			return 0
 		}
 		return 100
-	}}}
-	a.store = store
+	}}
+	a.ParseMeasure = func(string) (Measure, error) { return measure, nil }
 	for _, condition := range []string{`{"type":"below","value":1}`, `{"type":"fall","value":0.5}`, `{"type":"unusual"}`} {
 		v, err := a.Preview(&api.Request{
 			Context: t.Context(), Reading: t.Context(), Now: monday.Add(10 * time.Minute),
@@ -305,13 +274,6 @@ func TestAPreviewFindsTheIncidentsOfTheMonth(t *testing.T) {
 	}
 }
 
-type previewStore struct {
-	*world
-	measure Measure
-}
-
-func (s previewStore) ParseMeasure(string) (Measure, error) { return s.measure, nil }
-
 func TestDeletingAnAlertThatFiresClosesItsIncident(t *testing.T) {
 	w, _ := newWorld(t)
 	actions := make(chan string, 10)
@@ -325,7 +287,7 @@ func TestDeletingAnAlertThatFiresClosesItsIncident(t *testing.T) {
 	}))
 	defer pagerDuty.Close()
 	a := w.leader()
-	w.put(a.PutChannel, "oncall", `{"type":"pagerduty","secret":"key","url":%q}`, pagerDuty.URL)
+	w.put(w.putChannel, "oncall", `{"type":"pagerduty","secret":"key","url":%q}`, pagerDuty.URL)
 	w.put(a.Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":["oncall"]}`)
 	w.set(func() { w.value = 0 })
 	a.CheckAll(t.Context())
@@ -345,9 +307,9 @@ func TestAPanicEndsOneCheckOnly(t *testing.T) {
 	w.put(a.Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":[]}`)
 	w.groups = func(time.Time) map[string]float64 { panic("a bug") }
 	a.CheckAll(t.Context())
-	require.Contains(t, a.status(w.documents["alert/buys"]).Error, "internal error")
+	require.Contains(t, a.status(a.alerts.Find("buys")).Error, "internal error")
 	w.groups = nil
 	w.set(func() { w.now = w.now.Add(maxInterval) })
 	a.CheckAll(t.Context())
-	require.Equal(t, "ok", a.status(w.documents["alert/buys"]).State)
+	require.Equal(t, "ok", a.status(a.alerts.Find("buys")).State)
 }

@@ -3,7 +3,6 @@
 package annotations
 
 import (
-	"context"
 	"encoding/hex"
 	"io"
 	"net/http"
@@ -14,11 +13,11 @@ import (
 
 	"spoor/engine/value"
 	"spoor/server/core/api"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/httpd"
+	"spoor/server/core/platform"
 )
-
-// DocumentKind is the kind of the documents that hold annotations.
-const DocumentKind = "annotation"
 
 // Limits of annotations.
 const (
@@ -26,39 +25,44 @@ const (
 	MaxTextBytes   = 200
 )
 
-// Store stores documents.
-type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
+var spec = docstore.Spec[Annotation]{
+	Kind: "annotation", Noun: "annotation", Limits: docstore.Limits{Documents: MaxAnnotations, Bytes: 4 << 10, Versions: 10},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildAll,
+	Stamp: func(a *Annotation, name string, version uint64) { a.ID, a.Index = name, version },
 }
 
 // Annotation says what happened at a time.
 type Annotation struct {
-	ID   string    `json:"id,omitzero"` // the name of the document; not in it
-	At   time.Time `json:"at"`
-	Text string    `json:"text"`
+	ID    string    `json:"id,omitzero"`    // the name of the document; not in it
+	Index uint64    `json:"index,omitzero"` // log index of its last change; not in the document
+	At    time.Time `json:"at"`
+	Text  string    `json:"text"`
 }
 
 // API handles requests.
 type API struct {
-	store  Store
-	random io.Reader
+	annotations *docstore.Collection[Annotation]
+	random      io.Reader
 }
 
-// New returns the API for a store. random makes the IDs.
-func New(store Store, random io.Reader) *API { return &API{store: store, random: random} }
+// Register adds the feature to a server.
+func Register(env *platform.Env) *API {
+	a := &API{annotations: docstore.Open(env.Documents, &spec), random: env.Random}
+	env.HTTP.Add([]httpd.Route{
+		{Method: "GET", Path: "/api/annotations", Name: "annotations", Key: auth.Read, Restricted: true, JSON: a.List},
+		{Method: "POST", Path: "/api/annotations", Name: "annotations", Key: auth.Edit, MaxBody: httpd.SmallBody, Audit: "annotation.create", JSON: a.Create},
+		{Method: "PUT", Path: "/api/annotations/*", Name: "annotation", Key: auth.Edit, MaxBody: httpd.SmallBody, Versioned: true, Audit: "annotation.save", JSON: a.Put},
+		{Method: "DELETE", Path: "/api/annotations/*", Name: "annotation", Key: auth.Edit, Versioned: true, Audit: "annotation.delete", JSON: a.annotations.HandleDelete},
+	})
+	return a
+}
 
 // Between returns the annotations in [from, to), oldest first.
 func (a *API) Between(from, to time.Time) []Annotation {
 	list := []Annotation{}
-	for _, d := range a.store.Documents(DocumentKind) {
-		var annotation Annotation
-		isReadable := json.Unmarshal(d.Value, &annotation) == nil
-		if isReadable && !annotation.At.Before(from) && annotation.At.Before(to) {
-			annotation.ID = d.Name
-			list = append(list, annotation)
+	for _, annotation := range a.annotations.All() {
+		if !annotation.At.Before(from) && annotation.At.Before(to) {
+			list = append(list, *annotation)
 		}
 	}
 	slices.SortStableFunc(list, func(a, b Annotation) int { return a.At.Compare(b.At) })
@@ -107,28 +111,8 @@ func (a *API) Put(c *api.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	annotation := Annotation{At: at.UTC().Truncate(time.Second), Text: request.Text}
-	if _, exists := a.store.Document(DocumentKind, c.Name); !exists && len(a.store.Documents(DocumentKind)) >= MaxAnnotations {
-		return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are already %d annotations; delete some",
-			MaxAnnotations)
-	}
-	value, err := json.Marshal(annotation)
-	if err != nil {
-		return nil, err
-	}
-	if c.Index, err = a.store.PutDocument(c.Context, DocumentKind, c.Name, value); err != nil {
-		return nil, err
-	}
-	annotation.ID = c.Name
-	return annotation, nil
-}
-
-// Delete deletes an annotation.
-func (a *API) Delete(c *api.Request) (any, error) {
-	if err := c.Delete(a.store, DocumentKind, api.Fail(http.StatusNotFound, "not_found", "unknown annotation %.100q; GET /api/annotations lists them", c.Name)); err != nil {
-		return nil, err
-	}
-	return map[string]bool{"deleted": true}, nil
+	annotation := &Annotation{At: at.UTC().Truncate(time.Second), Text: request.Text}
+	return annotation, a.annotations.Replace(c, annotation)
 }
 
 // readTime reads a time such as 2026-05-01T10:00:00Z, or a day in UTC.

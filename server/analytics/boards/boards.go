@@ -4,25 +4,22 @@ package boards
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 
+	"spoor/server/analytics/annotations"
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/httpd"
+	"spoor/server/core/platform"
 )
-
-// DocumentKind is the kind of the documents that hold boards.
-const DocumentKind = "board"
 
 // Limits of boards.
 const (
@@ -35,17 +32,19 @@ const (
 	MaxBoardBytes = 200 << 10
 )
 
-// Store stores documents and validates queries.
-type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	// PutDocumentIf and DeleteDocumentIf return api.ErrConflict if the document has another version, see server.Documents.
-	PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (index uint64, err error)
-	DeleteDocumentIf(ctx context.Context, kind, name string, version uint64) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
-	// CheckQuery parses a query and returns its kind.
-	CheckQuery(text string) (kind string, err error)
+// Boards declares the boards.
+var Boards = docstore.Spec[Board]{
+	Kind: "board", Noun: "board", ErrorCode: "bad_board",
+	Limits: docstore.Limits{Documents: 10_000, Bytes: docstore.MaxBytes, Versions: docstore.DefaultVersions},
+	References: func(b *Board) []docstore.Ref {
+		refs := queries.ConditionRefs(b.Where)
+		for i := range b.Tiles {
+			refs = append(refs, queries.Refs(b.Tiles[i].Query)...)
+		}
+		return refs
+	},
+	Serves: docstore.Always[Board], NoPersonalData: true, Rebuild: docstore.RebuildAll,
+	Stamp: func(b *Board, name string, version uint64) { b.Name, b.Index = name, version },
 }
 
 // Board is a collection of tiles.
@@ -78,53 +77,38 @@ type Tile struct {
 
 // API handles requests.
 type API struct {
-	store Store
-	// writing is held from reading the current version until the new one is stored. All writes go
-	// through the leader, so conflicts in the log are rare.
-	writing sync.Mutex
-	random  io.Reader // for public links
+	env         *platform.Env
+	runner      *queries.Runner
+	annotations *annotations.API
+
+	boards   *docstore.Collection[Board]
+	links    *docstore.Collection[[]byte]
+	comments *docstore.Collection[[]Comment]
+	shared   sharedResults // of boards with a public link
 }
 
-// New returns the API for a store. random makes the public links.
-func New(store Store, random io.Reader) *API { return &API{store: store, random: random} }
-
-// tag returns the ETag of a board that was stored at a log index.
-func tag(index uint64) string { return `"` + strconv.FormatUint(index, 10) + `"` }
-
-// expect returns the document of a board after it has checked If-Match; its Index is 0 if there is none. "*" matches any
-// existing board.
-func (a *API) expect(c *api.Request) (governance.Document, error) {
-	d, ok := a.store.Document(DocumentKind, c.Name)
-	switch {
-	case c.IfMatch == "":
-	case !ok:
-		return d, api.Fail(http.StatusPreconditionFailed, "changed",
-			"board %.100q does not exist any more; nothing was changed", c.Name)
-	case c.IfMatch != "*" && c.IfMatch != tag(d.Index):
-		return d, api.Fail(http.StatusPreconditionFailed, "changed",
-			"board %.100q was changed by somebody else (now %s, expected %.40s); read it again before you change it",
-			c.Name, tag(d.Index), c.IfMatch)
+// Register adds the feature to a server.
+func Register(env *platform.Env, runner *queries.Runner, notes *annotations.API) {
+	a := &API{
+		env: env, runner: runner, annotations: notes, boards: docstore.Open(env.Documents, &Boards),
+		links: docstore.Open(env.Documents, &linkSpec), comments: docstore.Open(env.Documents, &commentsSpec),
 	}
-	return d, nil
-}
-
-// explain returns the error of a write. After a conflict, If-Match may no longer hold.
-func (a *API) explain(c *api.Request, err error) error {
-	if !errors.Is(err, api.ErrConflict) {
-		return err
-	}
-	_, unexpected := a.expect(c)
-	return cmp.Or(unexpected, err)
-}
-
-func read(d governance.Document) (*Board, error) {
-	var b Board
-	if err := json.Unmarshal(d.Value, &b); err != nil {
-		return nil, api.Fail(http.StatusInternalServerError, "internal", "board %.100q is invalid; save it again",
-			d.Name)
-	}
-	b.Name, b.Index = d.Name, d.Index
-	return &b, nil
+	env.OnErasure(a.shared.clear)
+	env.HTTP.Add([]httpd.Route{
+		{Method: "GET", Path: "/api/boards", Name: "boards", Key: auth.Read, Restricted: true, JSON: a.List},
+		{Method: "GET", Path: "/api/boards/*/link", Name: "board_link", Key: auth.Admin, JSON: a.GetLink},
+		{Method: "PUT", Path: "/api/boards/*/link", Name: "board_link", Key: auth.Admin, MaxBody: httpd.SmallBody, Versioned: true, Audit: "dashboard.share", JSON: a.PutLink},
+		{Method: "DELETE", Path: "/api/boards/*/link", Name: "board_link", Key: auth.Admin, Versioned: true, Audit: "dashboard.unshare", JSON: a.DeleteLink},
+		{Method: "GET", Path: "/api/boards/*/comments", Name: "board_comments", Key: auth.Read, Restricted: true, JSON: a.ListComments},
+		{Method: "POST", Path: "/api/boards/*/comments", Name: "board_comments", Key: auth.Edit, MaxBody: httpd.SmallBody, Audit: "dashboard.comment", JSON: a.AddComment},
+		{Method: "DELETE", Path: "/api/boards/*/comments", Name: "board_comments", Key: auth.Edit, Audit: "dashboard.delete_comment", JSON: a.DeleteComment},
+		{Method: "GET", Path: "/api/boards/*", Name: "board", Key: auth.Read, Restricted: true, JSON: a.Get},
+		{Method: "PUT", Path: "/api/boards/*", Name: "board", Key: auth.Edit, Versioned: true, Audit: "dashboard.save", JSON: a.Put},
+		{Method: "DELETE", Path: "/api/boards/*", Name: "board", Key: auth.Edit, Versioned: true, Audit: "dashboard.delete", JSON: a.boards.HandleDelete},
+		{Method: "GET", Path: "/shared", Name: "shared_page", Key: auth.Open, HTTP: a.getSharedPage},
+		{Method: "GET", Path: "/api/shared", Name: "shared_board", Key: auth.Open, HTTP: a.getSharedBoard},
+		{Method: "GET", Path: "/api/shared/result", Name: "shared_result", Key: auth.Open, HTTP: a.getSharedResult},
+	})
 }
 
 // withoutSecrets returns a board for people with a read key.
@@ -140,52 +124,40 @@ func (b *Board) withoutSecrets() *Board {
 // List returns all boards, sorted by name.
 func (a *API) List(c *api.Request) (any, error) {
 	list := []*Board{}
-	for _, d := range a.store.Documents(DocumentKind) {
-		b, err := read(d)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, b.withoutSecrets().forCaller(c))
+	for _, b := range a.boards.All() {
+		list = append(list, a.forCaller(c, b.withoutSecrets()))
 	}
 	return map[string][]*Board{"boards": list}, nil
 }
 
 // Get returns a board.
 func (a *API) Get(c *api.Request) (any, error) {
-	d, ok := a.store.Document(DocumentKind, c.Name)
-	if !ok {
-		return nil, notFound(c.Name)
-	}
-	c.Tag = tag(d.Index)
-	b, err := read(d)
+	b, err := a.boards.Read(c)
 	if err != nil {
 		return nil, err
 	}
-	return b.withoutSecrets().forCaller(c), nil
+	return a.forCaller(c, b.withoutSecrets()), nil
 }
 
 // forCaller replaces the queries that the caller may not run.
-func (b *Board) forCaller(c *api.Request) *Board {
-	if c.MaySee == nil {
+func (a *API) forCaller(c *api.Request, b *Board) *Board {
+	if c.Restriction == nil {
 		return b
 	}
+	maySee := func(text string) bool { return queries.CheckVisible(a.env.Documents, c.Restriction, text) == nil }
 	seen := *b
 	seen.Tiles = slices.Clone(b.Tiles)
-	hidesAll := b.Where != "" && !c.MaySee("trend count of any where "+b.Where)
+	hidesAll := b.Where != "" && !maySee(queries.WithCondition(b.Where))
 	if hidesAll {
 		seen.Where = ""
 	}
 	for i := range seen.Tiles {
-		if t := &seen.Tiles[i]; t.Query != "" && (hidesAll || !c.MaySee(t.Query)) {
+		if t := &seen.Tiles[i]; t.Query != "" && (hidesAll || !maySee(t.Query)) {
 			t.Query = ""
 			t.Text = "Your role does not see this."
 		}
 	}
 	return &seen
-}
-
-func notFound(name string) error {
-	return api.Fail(http.StatusNotFound, "not_found", "unknown board %.100q; GET /api/boards lists them", name)
 }
 
 // Put creates or replaces a board, subject to If-Match.
@@ -203,38 +175,11 @@ func (a *API) Put(c *api.Request) (any, error) {
 	if err := a.check(&b); err != nil {
 		return nil, err
 	}
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	d, err := a.expect(c)
-	if err != nil {
-		return nil, err
-	}
-	b.Index = d.Index
-	b.Public = nil
-	if current, err := read(d); err == nil {
-		b.Public = current.Public
-	}
-	if err := a.put(c, &b); err != nil {
-		return nil, a.explain(c, err)
-	}
-	return b.withoutSecrets(), nil
-}
-
-// put stores a board under the name in the request, in place of the version b.Index. The caller holds writing.
-func (a *API) put(c *api.Request, b *Board) error {
-	version := b.Index
-	b.Name, b.Index = "", 0
-	value, err := json.Marshal(b)
-	if err != nil {
-		return err
-	}
-	if c.Index, err = a.store.PutDocumentIf(c.Context, DocumentKind, c.Name, version, value); err != nil {
-		return err
-	}
-	b.Name = c.Name
-	b.Index = c.Index
-	c.Tag = tag(c.Index)
-	return nil
+	_, err := a.boards.Save(c, func(current *Board) (*Board, error) {
+		b.Public = cmp.Or(current, &Board{}).Public
+		return &b, nil
+	})
+	return b.withoutSecrets(), err
 }
 
 // check validates texts and queries.
@@ -286,7 +231,7 @@ func (a *API) checkTile(t *Tile, position int) error {
 		return api.Fail(http.StatusBadRequest, "bad_board", "the query of tile %d has %d bytes, the limit is %d",
 			position, len(t.Query), MaxQueryBytes)
 	}
-	_, err := a.store.CheckQuery(t.Query)
+	_, err := queries.Parse(t.Query)
 	return err
 }
 
@@ -304,28 +249,4 @@ func checkTitle(what, text string) error {
 			"the %s must have 1 to %d bytes of UTF-8 without control characters", what, MaxTitleBytes)
 	}
 	return nil
-}
-
-// Delete deletes a board, subject to If-Match.
-func (a *API) Delete(c *api.Request) (any, error) {
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	d, err := a.expect(c)
-	if err != nil {
-		return nil, err
-	}
-	if d.Index == 0 {
-		return nil, notFound(c.Name)
-	}
-	index, err := a.store.DeleteDocumentIf(c.Context, DocumentKind, c.Name, d.Index)
-	if err != nil {
-		return nil, a.explain(c, err)
-	}
-	for _, kind := range []string{LinkDocument, CommentsDocument} {
-		if err := a.deleteIfExists(c, kind); err != nil {
-			return nil, err
-		}
-	}
-	c.Index = index
-	return map[string]bool{"deleted": true}, nil
 }

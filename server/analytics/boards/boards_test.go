@@ -1,10 +1,6 @@
 package boards
 
 import (
-	"context"
-	"crypto/rand"
-	"errors"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,85 +9,32 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server/core/api"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
+	"spoor/server/core/docstore/docstoretest"
 )
 
-// memory is a Store without a log.
-type memory struct {
-	docs  map[string]governance.Document
-	index uint64
-}
-
-func (m *memory) PutDocument(_ context.Context, kind, name string, value []byte) (uint64, error) {
-	m.index++
-	m.docs[kind+"/"+name] = governance.Document{Name: name, Value: value, Index: m.index}
-	return m.index, nil
-}
-
-func (m *memory) PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (uint64, error) {
-	if m.docs[kind+"/"+name].Index != version {
-		return 0, api.ErrConflict
-	}
-	return m.PutDocument(ctx, kind, name, value)
-}
-
-func (m *memory) DeleteDocumentIf(ctx context.Context, kind, name string, version uint64) (uint64, error) {
-	if m.docs[kind+"/"+name].Index != version {
-		return 0, api.ErrConflict
-	}
-	_, index, err := m.DeleteDocument(ctx, kind, name)
-	return index, err
-}
-
-func (m *memory) DeleteDocument(_ context.Context, kind, name string) (bool, uint64, error) {
-	_, ok := m.docs[kind+"/"+name]
-	delete(m.docs, kind+"/"+name)
-	m.index++
-	return ok, m.index, nil
-}
-
-func (m *memory) Document(kind, name string) (governance.Document, bool) {
-	d, ok := m.docs[kind+"/"+name]
-	return d, ok
-}
-
-func (m *memory) Documents(kind string) (out []governance.Document) {
-	for k, d := range m.docs {
-		if strings.HasPrefix(k, kind+"/") {
-			out = append(out, d)
-		}
-	}
-	slices.SortFunc(out, func(a, b governance.Document) int { return strings.Compare(a.Name, b.Name) })
-	return out
-}
-
-func (m *memory) CheckQuery(text string) (string, error) {
-	if !strings.HasPrefix(text, "trend ") {
-		return "", errors.New("it does not parse")
-	}
-	return "trend", nil
-}
+func newAPI() *API { return &API{boards: docstore.Open(docstoretest.New(), &Boards)} }
 
 func TestABoardComesBackAsItWasStored(t *testing.T) {
-	a := New(&memory{docs: map[string]governance.Document{}}, rand.Reader)
-	put := &api.Request{Name: "shop", Body: []byte(`{"title":"Shop","tiles":[{"title":"Views","query":"trend count of any","wide":true},{"title":"Buyers","query":"trend users of buy"}]}`)}
+	a := newAPI()
+	put := &api.Request{Context: t.Context(), Name: "shop", Body: []byte(`{"title":"Shop","tiles":[{"title":"Views","query":"trend count of any","wide":true},{"title":"Buyers","query":"trend users of buy"}]}`)}
 	v, err := a.Put(put)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, put.Index)
 	want := &Board{Name: "shop", Index: 1, Title: "Shop", Tiles: []Tile{{Title: "Views", Query: "trend count of any", Wide: true}, {Title: "Buyers", Query: "trend users of buy"}}}
 	require.Equal(t, want, v)
-	v, err = a.Get(&api.Request{Name: "shop"})
+	v, err = a.Get(&api.Request{Context: t.Context(), Name: "shop"})
 	require.NoError(t, err)
 	require.Equal(t, want, v)
-	_, err = a.Put(&api.Request{Name: "empty", Body: []byte(`{"title":"Empty"}`)})
+	_, err = a.Put(&api.Request{Context: t.Context(), Name: "empty", Body: []byte(`{"title":"Empty"}`)})
 	require.NoError(t, err)
 	v, err = a.List(&api.Request{})
 	require.NoError(t, err)
 	require.Equal(t, map[string][]*Board{"boards": {{Name: "empty", Index: 2, Title: "Empty", Tiles: []Tile{}}, want}}, v)
-	_, err = a.Delete(&api.Request{Name: "shop"})
+	_, err = a.boards.HandleDelete(&api.Request{Context: t.Context(), Name: "shop"})
 	require.NoError(t, err)
-	for _, f := range []func(*api.Request) (any, error){a.Get, a.Delete} {
-		_, err = f(&api.Request{Name: "shop"})
+	for _, f := range []func(*api.Request) (any, error){a.Get, a.boards.HandleDelete} {
+		_, err = f(&api.Request{Context: t.Context(), Name: "shop"})
 		var missing *api.Failure
 		require.ErrorAs(t, err, &missing)
 		require.Equal(t, 404, missing.Status)
@@ -99,8 +42,7 @@ func TestABoardComesBackAsItWasStored(t *testing.T) {
 }
 
 func TestABoardThatCannotBeShownIsRefused(t *testing.T) {
-	store := &memory{docs: map[string]governance.Document{}}
-	a := New(store, rand.Reader)
+	a := newAPI()
 	tile := `{"title":"t","query":"trend count of any"}`
 	for what, body := range map[string]string{
 		"no JSON":             `{`,
@@ -114,17 +56,16 @@ func TestABoardThatCannotBeShownIsRefused(t *testing.T) {
 		"another member":      `{"title":"a","tiles":[],"colour":"red"}`,
 		"too many bytes":      `{"title":"a","tiles":[]` + strings.Repeat(" ", MaxBoardBytes) + `}`,
 	} {
-		_, err := a.Put(&api.Request{Name: "b", Body: []byte(body)})
+		_, err := a.Put(&api.Request{Context: t.Context(), Name: "b", Body: []byte(body)})
 		require.Error(t, err, what)
 	}
-	require.Empty(t, store.docs)
+	require.Empty(t, a.boards.AllStored())
 }
 
 func TestAWriteThatNamesWhatItHasSeenReplacesNothingElse(t *testing.T) {
-	store := &memory{docs: map[string]governance.Document{}}
-	a := New(store, rand.Reader)
+	a := newAPI()
 	put := func(title, match string) (*api.Request, error) {
-		c := &api.Request{Name: "b", Body: []byte(`{"title":"` + title + `","tiles":[]}`), IfMatch: match}
+		c := &api.Request{Context: t.Context(), Name: "b", Body: []byte(`{"title":"` + title + `","tiles":[]}`), IfMatch: match}
 		_, err := a.Put(c)
 		return c, err
 	}
@@ -138,17 +79,17 @@ func TestAWriteThatNamesWhatItHasSeenReplacesNothingElse(t *testing.T) {
 	refused(err)
 	first, err := put("first", "")
 	require.NoError(t, err)
-	seen := &api.Request{Name: "b"}
+	seen := &api.Request{Context: t.Context(), Name: "b"}
 	_, err = a.Get(seen)
 	require.NoError(t, err)
-	require.Equal(t, first.Tag, seen.Tag)
+	require.Equal(t, api.ETag(*first.Version), api.ETag(*seen.Version))
 
-	second, err := put("second", seen.Tag)
+	second, err := put("second", api.ETag(*seen.Version))
 	require.NoError(t, err)
-	require.NotEqual(t, seen.Tag, second.Tag)
-	_, err = put("of one who saw the first", seen.Tag)
+	require.NotEqual(t, api.ETag(*seen.Version), api.ETag(*second.Version))
+	_, err = put("of one who saw the first", api.ETag(*seen.Version))
 	refused(err)
-	_, err = a.Delete(&api.Request{Name: "b", IfMatch: seen.Tag})
+	_, err = a.boards.HandleDelete(&api.Request{Context: t.Context(), Name: "b", IfMatch: api.ETag(*seen.Version)})
 	refused(err)
 	v, err := a.Get(seen)
 	require.NoError(t, err)
@@ -165,7 +106,7 @@ func TestAWriteThatNamesWhatItHasSeenReplacesNothingElse(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			if _, err := put("one", seen.Tag); err == nil {
+			if _, err := put("one", api.ETag(*seen.Version)); err == nil {
 				wrote.Add(1)
 			}
 		})

@@ -1,6 +1,7 @@
 package boards
 
 import (
+	"cmp"
 	"encoding/hex"
 	"io"
 	"net/http"
@@ -10,11 +11,15 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"spoor/server/core/api"
+	"spoor/server/core/docstore"
 )
 
-// CommentsDocument is the kind of the documents that hold the comments on a board. They are apart from the board, so
-// that a comment is no conflict for somebody who changes it.
-const CommentsDocument = "board_comments"
+// commentsSpec declares the comments on each board. They are apart from the board, so that a comment is no conflict for
+// somebody who changes it.
+var commentsSpec = docstore.Spec[[]Comment]{
+	Kind: "board_comments", Noun: "list of comments", PartOf: Boards.Kind, Limits: docstore.Limits{Documents: Boards.Limits.Documents, Bytes: docstore.MaxBytes},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildAll,
+}
 
 const (
 	maxComments     = 500 // on a board; the oldest are dropped
@@ -30,37 +35,22 @@ type Comment struct {
 	At   time.Time `json:"at"`
 }
 
-// commentsOn returns the comments on a board, and the version of their document.
-func (a *API) commentsOn(board string) (comments []Comment, version uint64, err error) {
-	comments = []Comment{}
-	if _, ok := a.store.Document(DocumentKind, board); !ok {
-		return nil, 0, notFound(board)
-	}
-	d, ok := a.store.Document(CommentsDocument, board)
-	if ok {
-		err = json.Unmarshal(d.Value, &comments)
-	}
-	return comments, d.Index, err
-}
-
-func (a *API) putComments(c *api.Request, version uint64, comments []Comment) (any, error) {
-	value, err := json.Marshal(comments)
-	if err != nil {
-		return nil, err
-	}
-	if c.Index, err = a.store.PutDocumentIf(c.Context, CommentsDocument, c.Name, version, value); err != nil {
-		return nil, err
-	}
-	return map[string][]Comment{"comments": comments}, nil
+// changeComments changes the comments on the board of a request, and returns all.
+func (a *API) changeComments(c *api.Request, change func([]Comment) ([]Comment, error)) (any, error) {
+	comments, err := a.comments.Save(c, func(current *[]Comment) (*[]Comment, error) {
+		if _, err := a.boards.Get(c.Name); err != nil {
+			return nil, err
+		}
+		next, err := change(*cmp.Or(current, new([]Comment)))
+		return &next, err
+	})
+	return map[string]*[]Comment{"comments": comments}, err
 }
 
 // ListComments returns the comments on a board, oldest first.
 func (a *API) ListComments(c *api.Request) (any, error) {
-	comments, _, err := a.commentsOn(c.Name)
-	if err != nil {
-		return nil, err
-	}
-	return map[string][]Comment{"comments": comments}, nil
+	_, err := a.boards.Get(c.Name)
+	return map[string][]Comment{"comments": a.comments.Value(c.Name)}, err
 }
 
 // AddComment adds a comment to a board, and returns all.
@@ -79,22 +69,18 @@ func (a *API) AddComment(c *api.Request) (any, error) {
 		return nil, err
 	}
 	random := make([]byte, 8)
-	if _, err := io.ReadFull(a.random, random); err != nil {
+	if _, err := io.ReadFull(a.env.Random, random); err != nil {
 		return nil, err
 	}
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	comments, version, err := a.commentsOn(c.Name)
-	if err != nil {
-		return nil, err
-	}
-	comments = append(comments, Comment{
-		ID: hex.EncodeToString(random), By: c.Caller, Tile: request.Tile, Text: request.Text, At: c.Now.UTC().Truncate(time.Second),
+	return a.changeComments(c, func(comments []Comment) ([]Comment, error) {
+		comments = append(comments, Comment{
+			ID: hex.EncodeToString(random), By: c.Caller, Tile: request.Tile, Text: request.Text, At: c.Now.UTC().Truncate(time.Second),
+		})
+		for len(comments) > maxComments || textBytes(comments) > MaxBoardBytes {
+			comments = comments[1:]
+		}
+		return comments, nil
 	})
-	for len(comments) > maxComments || textBytes(comments) > MaxBoardBytes {
-		comments = comments[1:]
-	}
-	return a.putComments(c, version, comments)
 }
 
 func textBytes(comments []Comment) (n int) {
@@ -106,15 +92,11 @@ func textBytes(comments []Comment) (n int) {
 
 // DeleteComment deletes the comment with the URL parameter id, and returns the others.
 func (a *API) DeleteComment(c *api.Request) (any, error) {
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	comments, version, err := a.commentsOn(c.Name)
-	if err != nil {
-		return nil, err
-	}
-	others := slices.DeleteFunc(slices.Clone(comments), func(comment Comment) bool { return comment.ID == c.Arg("id") })
-	if len(others) == len(comments) {
-		return nil, api.Fail(http.StatusNotFound, "not_found", "board %.100q has no such comment", c.Name)
-	}
-	return a.putComments(c, version, others)
+	return a.changeComments(c, func(comments []Comment) ([]Comment, error) {
+		i := slices.IndexFunc(comments, func(comment Comment) bool { return comment.ID == c.Arg("id") })
+		if i < 0 {
+			return nil, api.Fail(http.StatusNotFound, "not_found", "board %.100q has no such comment", c.Name)
+		}
+		return slices.Delete(comments, i, i+1), nil
+	})
 }

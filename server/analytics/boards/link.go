@@ -6,17 +6,23 @@ import (
 	"crypto/subtle"
 	"encoding/base64"
 	"encoding/hex"
-	"io"
 	"net/http"
 
 	"github.com/go-json-experiment/json"
 
 	"spoor/server/core/api"
+	"spoor/server/core/docstore"
 )
 
-// LinkDocument is the kind of the documents that hold the secrets of public links, by the name of the board. They only
-// serve to show the link again: whether it works depends on the board.
-const LinkDocument = "board_link"
+// linkSpec declares the secrets of public links. They only serve to show a link again: whether it works depends on the hash in the
+// board.
+var linkSpec = docstore.Spec[[]byte]{
+	Kind: "board_link", Noun: "public link", PartOf: Boards.Kind, Limits: docstore.Limits{Documents: Boards.Limits.Documents, Bytes: 1 << 10},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildSecrets,
+	Withhold: func(string, *[]byte) (*[]byte, string) {
+		return nil, "still works for those who have it, but the dashboard cannot show it; renew it to get a new one"
+	},
+}
 
 // secretBytes are the random bytes in a link.
 const secretBytes = 24
@@ -50,17 +56,9 @@ type linkOptions struct {
 	Renew       bool `json:"renew"` // replace the secret, so that the link that people have stops working
 }
 
-func (a *API) published(name string) (*Board, error) {
-	d, ok := a.store.Document(DocumentKind, name)
-	if !ok {
-		return nil, notFound(name)
-	}
-	return read(d)
-}
-
 // GetLink returns the public link of a board.
 func (a *API) GetLink(c *api.Request) (any, error) {
-	b, err := a.published(c.Name)
+	b, err := a.boards.Read(c)
 	if err != nil {
 		return nil, err
 	}
@@ -73,10 +71,8 @@ func (a *API) GetLink(c *api.Request) (any, error) {
 func (a *API) linkOf(b *Board) *Link {
 	link := &Link{Public: *b.Public, Index: b.Index}
 	link.Hash = ""
-	if d, ok := a.store.Document(LinkDocument, b.Name); ok {
-		if secret := string(d.Value); hashOf(secret) == b.Public.Hash {
-			link.Secret = secret
-		}
+	if secret := string(a.links.Value(b.Name)); hashOf(secret) == b.Public.Hash {
+		link.Secret = secret
 	}
 	for i := range b.Tiles {
 		if !b.Tiles[i].isPublic() {
@@ -93,61 +89,50 @@ func (a *API) PutLink(c *api.Request) (any, error) {
 		return nil, api.Fail(http.StatusBadRequest, "bad_request",
 			`the body must have the options of the link, for example {"embed":true}: %.200s`, err)
 	}
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	b, err := a.published(c.Name)
+	b, err := a.boards.Save(c, func(*Board) (*Board, error) {
+		b, err := a.boards.Get(c.Name)
+		if err != nil {
+			return nil, err
+		}
+		public := Public{Embed: options.Embed, Periods: options.Periods, Annotations: options.Annotations}
+		if b.Public != nil && !options.Renew {
+			public.Hash = b.Public.Hash
+		} else {
+			public.Hash, err = a.newSecret(c)
+		}
+		b.Public = &public
+		return b, err
+	})
 	if err != nil {
-		return nil, err
-	}
-	public := Public{Embed: options.Embed, Periods: options.Periods, Annotations: options.Annotations}
-	if b.Public != nil && !options.Renew {
-		public.Hash = b.Public.Hash
-	} else {
-		random := make([]byte, secretBytes)
-		if _, err := io.ReadFull(a.random, random); err != nil {
-			return nil, err
-		}
-		secret := base64.RawURLEncoding.EncodeToString(random)
-		if _, err := a.store.PutDocument(c.Context, LinkDocument, c.Name, []byte(secret)); err != nil {
-			return nil, err
-		}
-		public.Hash = hashOf(secret)
-	}
-	b.Public = &public
-	if err := a.put(c, b); err != nil {
 		return nil, err
 	}
 	return a.linkOf(b), nil
 }
 
+// newSecret stores the secret of a new link, and returns its hash.
+func (a *API) newSecret(c *api.Request) (hash string, err error) {
+	random, err := docstore.Random(a.env.Random, secretBytes)()
+	if err != nil {
+		return "", err
+	}
+	secret := base64.RawURLEncoding.AppendEncode(nil, random)
+	_, err = a.links.Put(c.Context, c.Name, &secret)
+	return hashOf(string(secret)), err
+}
+
 // DeleteLink revokes the public link of a board.
 func (a *API) DeleteLink(c *api.Request) (any, error) {
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	b, err := a.published(c.Name)
+	_, err := a.boards.Save(c, func(b *Board) (*Board, error) {
+		if b == nil || b.Public == nil {
+			return nil, api.Fail(http.StatusNotFound, "not_found", "board %.100q has no public link", c.Name)
+		}
+		b.Public = nil
+		return b, nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	if b.Public == nil {
-		return nil, api.Fail(http.StatusNotFound, "not_found", "board %.100q has no public link", c.Name)
-	}
-	b.Public = nil
-	if err := a.put(c, b); err != nil {
-		return nil, err
-	}
-	if err := a.deleteIfExists(c, LinkDocument); err != nil {
-		return nil, err
-	}
-	return map[string]bool{"deleted": true}, nil
-}
-
-// deleteIfExists deletes a document that belongs to a board.
-func (a *API) deleteIfExists(c *api.Request, kind string) error {
-	if _, ok := a.store.Document(kind, c.Name); !ok {
-		return nil
-	}
-	_, _, err := a.store.DeleteDocument(c.Context, kind, c.Name)
-	return err
+	return api.Deleted, a.links.Delete(c.Context, c.Name)
 }
 
 func hashOf(secret string) string {
@@ -161,12 +146,12 @@ func (a *API) Find(secret string) *Board {
 		return nil
 	}
 	hash := []byte(hashOf(secret))
-	for _, d := range a.store.Documents(DocumentKind) {
+	for _, d := range a.boards.AllStored() {
 		if !bytes.Contains(d.Value, hash) {
 			continue // without parsing all boards for everybody who guesses
 		}
-		b, err := read(d)
-		if err == nil && b.Public != nil && subtle.ConstantTimeCompare([]byte(b.Public.Hash), hash) == 1 {
+		b := a.boards.Find(d.Name)
+		if b != nil && b.Public != nil && subtle.ConstantTimeCompare([]byte(b.Public.Hash), hash) == 1 {
 			return b
 		}
 	}

@@ -5,7 +5,7 @@
 package features
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -16,22 +16,22 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/maypok86/otter/v2"
 
-	"spoor/engine/query"
 	"spoor/engine/query/feature"
 	"spoor/engine/query/parser"
+	"spoor/server/analytics/flags"
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/httpd"
+	"spoor/server/core/platform"
 )
-
-// DocumentKind is the kind of the documents that hold features.
-const DocumentKind = "feature"
 
 // Limits of features.
 const (
 	MaxFeatures         = 200
 	MaxDefinitionBytes  = 16 << 10
 	MaxDescriptionBytes = 2000
-	MaxVersions         = 20
 )
 
 // Cohorts that depend on more than a person's own events and traits, such as other cohorts, are read as a whole.
@@ -40,26 +40,11 @@ const (
 	maxCohorts = 1000             // whose members are kept
 )
 
-// Store keeps documents and computes features.
-type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
-	DocumentsIndex() uint64
-	ParseQuery(text string) (*parser.Query, error)
-	// ParseFeature reads a definition.
-	ParseFeature(name, definition string) (*feature.Feature, error)
-	// FeatureWarnings returns what is probably a mistake in a definition.
-	FeatureWarnings(ctx context.Context, f *feature.Feature) ([]string, error)
-	// Profile returns the features and cohorts of a person. found is false if nobody has the ID.
-	Profile(ctx context.Context, set *feature.Set, id string) (p *feature.Profile, found bool, err error)
-	// MembersOf returns the people in a cohort.
-	MembersOf(ctx context.Context, cohort *parser.InCohort) (*query.Cohort, error)
-	// TrainingSet returns features as they were known at the times of labels.
-	TrainingSet(ctx context.Context, set *feature.Set, labels []feature.Label, options feature.Options) (*feature.Values, error)
-	// SampleIDs returns up to limit IDs of people, evenly from all.
-	SampleIDs(limit int) []string
+var spec = docstore.Spec[Feature]{
+	Kind: "feature", Noun: "feature", Limits: docstore.Limits{Documents: MaxFeatures, Bytes: docstore.MaxBytes, Versions: docstore.DefaultVersions},
+	NoReferences:   true, // a definition is about the events of one person, so it cannot use a cohort
+	NoPersonalData: true, Rebuild: docstore.RebuildAll,
+	Stamp: func(f *Feature, name string, version uint64) { f.Name, f.Index = name, version },
 }
 
 // Feature is a definition with a name.
@@ -89,7 +74,12 @@ type Version struct {
 
 // Features handles requests.
 type Features struct {
-	store Store
+	env      *platform.Env
+	runner   *queries.Runner
+	flags    *flags.API
+	features *docstore.Collection[Feature]
+	saved    *docstore.Collection[queries.Saved]
+	profiles *feature.Profiles
 	// members are those of cohorts that depend on more than the events and traits of each person, by definition.
 	members *otter.Cache[string, *cohortMembers]
 
@@ -99,9 +89,23 @@ type Features struct {
 	version string // of the documents that current was made of
 }
 
-// New returns the features of a store.
-func New(store Store) *Features {
-	return &Features{store: store, members: otter.Must(&otter.Options[string, *cohortMembers]{MaximumSize: maxCohorts})}
+// Register adds the feature to a server.
+func Register(env *platform.Env, runner *queries.Runner, flags *flags.API) {
+	f := &Features{
+		env: env, runner: runner, flags: flags, features: docstore.Open(env.Documents, &spec), saved: docstore.Open(env.Documents, &queries.SavedQueries),
+		profiles: feature.NewProfiles(env.Store.DB, feature.ProfileBytes, env.Store.Now),
+		members:  otter.Must(&otter.Options[string, *cohortMembers]{MaximumSize: maxCohorts}),
+	}
+	env.HTTP.Add([]httpd.Route{
+		{Method: "GET", Path: "/api/persons/*", Name: "profile", Key: auth.Read, Param: httpd.PersonID, Audit: "user.view_profile", AuditInBulk: true, JSON: f.getPerson},
+		{Method: "POST", Path: "/api/persons", Name: "profiles", Key: auth.Read, MaxBody: httpd.SmallBody, Audit: "user.view_profile", AuditInBulk: true, JSON: f.getPersons},
+		{Method: "GET", Path: "/api/features", Name: "features", Key: auth.Read, JSON: f.List},
+		{Method: "POST", Path: "/api/features/*/preview", Name: "feature_preview", Key: auth.Read, MaxBody: httpd.SmallBody, RunsQueries: true, Audit: "feature.preview", JSON: f.Preview},
+		{Method: "GET", Path: "/api/features/*", Name: "feature", Key: auth.Read, JSON: f.Get},
+		{Method: "PUT", Path: "/api/features/*", Name: "feature", Key: auth.Edit, MaxBody: httpd.SmallBody, Versioned: true, Audit: "feature.save", JSON: f.Put},
+		{Method: "DELETE", Path: "/api/features/*", Name: "feature", Key: auth.Edit, Versioned: true, Audit: "feature.delete", JSON: f.features.HandleDelete},
+		{Method: "POST", Path: "/api/training-sets", Name: "training_set", Key: auth.Read, Audit: "training_set.export", HTTP: f.postTrainingSet},
+	})
 }
 
 // Current is all features and cohorts, prepared for reading profiles.
@@ -117,13 +121,13 @@ type otherCohort struct{ name, definition string }
 func (f *Features) Current() *Current {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	index := f.store.DocumentsIndex()
+	index := f.env.Documents.Index()
 	if f.current != nil && f.changed == index {
 		return f.current
 	}
-	features, queries := f.store.Documents(DocumentKind), f.store.Documents(query.QueryDocument)
+	features, saved := f.features.AllStored(), f.saved.AllStored()
 	version := ""
-	for _, d := range slices.Concat(features, queries) {
+	for _, d := range slices.Concat(features, saved) {
 		version += fmt.Sprintf("%q %d ", d.Name, d.Index)
 	}
 	f.changed = index
@@ -131,36 +135,28 @@ func (f *Features) Current() *Current {
 		return f.current
 	}
 	f.version = version
-	f.current = f.prepare(features, queries)
+	f.current = f.prepare()
 	return f.current
 }
 
-func (f *Features) prepare(features, queries []governance.Document) *Current {
+func (f *Features) prepare() *Current {
 	c := &Current{}
 	var defined []*feature.Feature
-	for _, d := range features {
-		var saved Feature
-		if json.Unmarshal(d.Value, &saved) != nil {
-			continue
-		}
-		if one, err := f.store.ParseFeature(d.Name, saved.Definition); err == nil {
+	for _, saved := range f.features.All() {
+		if one, err := parse(saved.Name, saved.Definition); err == nil {
 			defined = append(defined, one)
 		}
 	}
 	var cohorts []*feature.Cohort
-	for _, d := range queries {
-		var saved query.Saved
-		if json.Unmarshal(d.Value, &saved) != nil || saved.Kind != parser.KindUsers.String() {
-			continue
-		}
-		q, err := f.store.ParseQuery(saved.Query)
+	for _, saved := range f.saved.All() {
+		q, err := queries.Parse(saved.Query)
 		if err != nil || q.Kind != parser.KindUsers {
 			continue
 		}
-		if cohort, ok := feature.NewCohort(d.Name, q); ok {
+		if cohort, ok := feature.NewCohort(saved.Name, q); ok {
 			cohorts = append(cohorts, cohort)
 		} else {
-			c.others = append(c.others, otherCohort{name: d.Name, definition: saved.Query})
+			c.others = append(c.others, otherCohort{name: saved.Name, definition: saved.Query})
 		}
 	}
 	c.Set = feature.NewSet(defined, cohorts)
@@ -174,41 +170,35 @@ func invalid(format string, args ...any) error {
 	return api.Fail(http.StatusBadRequest, "bad_feature", format, args...)
 }
 
-func unknown(name string) error {
-	return api.Fail(http.StatusNotFound, "not_found", "unknown feature %.100q; GET /api/features lists them", name)
-}
-
-func read(d governance.Document) (Feature, error) {
-	var saved Feature
-	if err := json.Unmarshal(d.Value, &saved); err != nil {
-		return saved, api.Fail(http.StatusInternalServerError, "internal", "the feature %.100q is not readable; save it again", d.Name)
-	}
-	saved.Name = d.Name
-	saved.Index = d.Index
-	return saved, nil
-}
-
 // List returns all features, sorted by name, without their history.
 func (f *Features) List(*api.Request) (any, error) {
-	list := []Feature{}
-	for _, d := range f.store.Documents(DocumentKind) {
-		saved, err := read(d)
-		if err != nil {
-			return nil, err
-		}
+	list := f.features.All()
+	for _, saved := range list {
 		saved.History = nil
-		list = append(list, saved)
 	}
-	return map[string][]Feature{"features": list}, nil
+	return map[string][]*Feature{"features": list}, nil
 }
 
 // Get returns a feature with its history.
 func (f *Features) Get(c *api.Request) (any, error) {
-	d, ok := f.store.Document(DocumentKind, c.Name)
-	if !ok {
-		return nil, unknown(c.Name)
+	saved, err := f.features.Read(c)
+	if err != nil {
+		return nil, err
 	}
-	return read(d)
+	return f.withHistory(saved), nil
+}
+
+// withHistory lists the earlier definitions of a feature. Documents of earlier releases have their own list, which comes after them.
+func (f *Features) withHistory(saved *Feature) *Feature {
+	later := saved.Definition
+	for _, earlier := range f.features.History(saved.Name) {
+		if earlier.Definition != later {
+			saved.History = append(saved.History, Version{Definition: earlier.Definition, Changed: earlier.Changed, ChangedBy: earlier.ChangedBy})
+		}
+		saved.History = append(saved.History, earlier.History...)
+		later = earlier.Definition
+	}
+	return saved
 }
 
 // Put creates or replaces a feature, and keeps its earlier definitions.
@@ -229,47 +219,21 @@ func (f *Features) Put(c *api.Request) (any, error) {
 	if request.Description != nil && len(*request.Description) > MaxDescriptionBytes {
 		return nil, invalid("the description has %d bytes, the limit is %d", len(*request.Description), MaxDescriptionBytes)
 	}
-	one, err := f.store.ParseFeature(c.Name, request.Definition)
+	one, err := parse(c.Name, request.Definition)
 	if err != nil {
 		return nil, err
 	}
 	now := c.Now.UTC().Format(time.RFC3339)
-	saved := Feature{Owner: c.Caller, Created: now}
-	if d, exists := f.store.Document(DocumentKind, c.Name); exists {
-		if earlier, err := read(d); err == nil { // an unreadable one is replaced
-			saved = earlier
-		}
-	} else if len(f.store.Documents(DocumentKind)) >= MaxFeatures {
-		return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are already %d features; delete some", MaxFeatures)
-	}
-	if saved.Definition != "" && saved.Definition != request.Definition {
-		saved.History = slices.Insert(saved.History, 0, Version{Definition: saved.Definition, Changed: saved.Changed, ChangedBy: saved.ChangedBy})
-		saved.History = saved.History[:min(len(saved.History), MaxVersions)]
-	}
-	saved.Definition = request.Definition
-	if request.Description != nil {
-		saved.Description = *request.Description
-	}
-	saved.Changed = now
-	saved.ChangedBy = c.Caller
-	saved.Name, saved.Index = "", 0
-	value, err := json.Marshal(saved)
+	saved, err := f.features.Save(c, func(saved *Feature) (*Feature, error) {
+		saved = cmp.Or(saved, &Feature{Owner: c.Caller, Created: now})
+		saved.Definition, saved.History = request.Definition, nil
+		saved.Description = *cmp.Or(request.Description, &saved.Description)
+		saved.Changed, saved.ChangedBy = now, c.Caller
+		return saved, nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	if c.Index, err = f.store.PutDocument(c.Context, DocumentKind, c.Name, value); err != nil {
-		return nil, err
-	}
-	saved.Name = c.Name
-	saved.Index = c.Index
-	saved.Warnings, err = f.store.FeatureWarnings(c.Context, one)
-	return saved, err
-}
-
-// Delete deletes a feature. No event is deleted, so it has the same values if it is created again.
-func (f *Features) Delete(c *api.Request) (any, error) {
-	if err := c.Delete(f.store, DocumentKind, unknown(c.Name)); err != nil {
-		return nil, err
-	}
-	return map[string]bool{"deleted": true}, nil
+	saved.Warnings, err = f.warnings(c.Context, one)
+	return f.withHistory(saved), err
 }

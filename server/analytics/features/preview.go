@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	sampledPeople = 1000 // people whose values a preview has
-	shownValues   = 10
-	shownPeople   = 20
+	sampledPersons = 1000 // people whose values a preview has
+	shownValues    = 10
+	shownPeople    = 20
 )
 
 // Preview shows the values that a feature has for some people.
@@ -59,21 +59,21 @@ func (f *Features) Preview(c *api.Request) (any, error) {
 	if err := json.Unmarshal(c.Body, &request, json.RejectUnknownMembers(true)); err != nil {
 		return nil, invalid(`the body must be a definition, for example {"definition":"count of purchase last 30d"}: %.200s`, err)
 	}
-	one, err := f.store.ParseFeature(c.Name, request.Definition)
+	one, err := parse(c.Name, request.Definition)
 	if err != nil {
 		return nil, err
 	}
-	ids := f.store.SampleIDs(sampledPeople)
+	ids := f.sampleIDs(sampledPersons)
 	labels := make([]feature.Label, len(ids))
 	for i, id := range ids {
 		labels[i] = feature.Label{ID: id, At: c.Now.UnixMicro()}
 	}
-	values, err := f.store.TrainingSet(c.Reading, feature.NewSet([]*feature.Feature{one}, nil), labels, feature.Options{AtOnce: true})
+	values, err := f.valuesAt(c.Reading, feature.NewSet([]*feature.Feature{one}, nil), labels, feature.Options{AtOnce: true})
 	if err != nil {
 		return nil, err
 	}
 	p := summarize(ids, &values.Columns[0])
-	p.Warnings, err = f.store.FeatureWarnings(c.Reading, one)
+	p.Warnings, err = f.warnings(c.Reading, one)
 	return p, err
 }
 

@@ -2,6 +2,7 @@ package features
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -12,12 +13,15 @@ import (
 	"spoor/engine/query"
 	"spoor/engine/query/feature"
 	"spoor/engine/query/parser"
+	"spoor/server/core/api"
 )
 
 // Profile is what is known of a person now.
 type Profile struct {
 	// Cohorts are the names of the saved `users` queries that find the person, sorted.
 	Cohorts []string `json:"cohorts"`
+	// BrokenCohorts are the cohorts whose definition is wrong, so that nobody knows whether the person is in them.
+	BrokenCohorts []string `json:"brokenCohorts,omitempty"`
 	// Features has a value or null for each feature.
 	Features Values `json:"features"`
 	// At is the time for which the values hold.
@@ -49,7 +53,7 @@ func (v Values) MarshalJSONTo(e *jsontext.Encoder) error {
 // Profile returns the features and cohorts of a person. found is false if nobody has the ID.
 func (f *Features) Profile(ctx context.Context, id string) (p *Profile, found bool, err error) {
 	current := f.Current()
-	values, found, err := f.store.Profile(ctx, current.Set, id)
+	values, found, err := f.valuesOf(ctx, current.Set, id)
 	if err != nil || !found {
 		return nil, found, err
 	}
@@ -63,6 +67,10 @@ func (f *Features) Profile(ctx context.Context, id string) (p *Profile, found bo
 	}
 	for _, cohort := range current.others {
 		members, err := f.membersOf(ctx, cohort, p.At)
+		if broken := (*api.QueryError)(nil); errors.As(err, &broken) {
+			p.BrokenCohorts = append(p.BrokenCohorts, cohort.name)
+			continue
+		}
 		if err != nil {
 			return nil, true, err
 		}
@@ -88,7 +96,7 @@ func (f *Features) membersOf(ctx context.Context, cohort otherCohort, now time.T
 		f.members.Invalidate(key)
 	}
 	return f.members.Get(ctx, key, otter.LoaderFunc[string, *cohortMembers](func(ctx context.Context, _ string) (*cohortMembers, error) {
-		members, err := f.store.MembersOf(ctx, &parser.InCohort{Name: cohort.name})
+		members, err := f.runner.MembersOf(ctx, &parser.InCohort{Name: cohort.name})
 		return &cohortMembers{Cohort: members, at: now}, err
 	}))
 }

@@ -159,7 +159,7 @@ func (f *Features) TrainingSet(ctx context.Context, labels *Labels, choices Choi
 		return nil, badLabels("%d labels with %d features are too many at once; send at most %d labels in a request",
 			len(labels.labels), len(set.Features), maxValues/len(set.Features))
 	}
-	values, err := f.store.TrainingSet(ctx, set, labels.labels, feature.Options{AtOnce: choices.Known == "happened"})
+	values, err := f.valuesAt(ctx, set, labels.labels, feature.Options{AtOnce: choices.Known == "happened"})
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +185,7 @@ func (f *Features) choose(names []string) (*feature.Set, error) {
 	for i, name := range names {
 		at := slices.IndexFunc(all, func(one *feature.Feature) bool { return one.Name == name })
 		if at < 0 {
-			return nil, unknown(name)
+			return nil, api.Fail(http.StatusNotFound, "not_found", "unknown feature %.100q; GET /api/features lists them", name)
 		}
 		if slices.Index(names, name) == i {
 			chosen = append(chosen, all[at])

@@ -13,7 +13,8 @@ import (
 
 	"spoor/engine/query"
 	"spoor/engine/query/querytest"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
+	"spoor/server/core/docstore/docstoretest"
 )
 
 // judges decide in three ways whether values meet a condition: by a query, by a flag on the server, and by that flag in an SDK.
@@ -46,8 +47,10 @@ func (j *judges) agree(where string) (met []string, isLocal bool) {
 	require.NoError(t, err, where)
 
 	flag := fmt.Appendf(nil, `{"rules":[{"where":%q}]}`, where)
-	store := &fixed{documents: []governance.Document{{Name: "f", Value: flag, Index: 1}}}
-	server := New(store, store, Options{Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+	log := docstoretest.NewLog()
+	_, err = log.Commit(t.Context(), docstore.Change{Kind: spec.Kind, Name: "f", Value: flag})
+	require.NoError(t, err)
+	server := New(docstore.New(log, log.Commit), &fixed{}, Options{Now: time.Now, Log: slog.New(slog.DiscardHandler)})
 	payload, err := server.Payload()
 	require.NoError(t, err)
 	sdk, err := growthbook.NewClient(t.Context(), growthbook.WithLogger(slog.New(slog.DiscardHandler)))

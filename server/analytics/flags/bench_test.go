@@ -11,27 +11,12 @@ import (
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
 	"spoor/segment/batch"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
+	"spoor/server/core/docstore/docstoretest"
 )
 
-// fixed is a store with flags that do not change, and people who have a plan and a variant of each experiment.
-type fixed struct {
-	documents []governance.Document
-}
-
-func (f *fixed) PutDocumentIf(context.Context, string, string, uint64, []byte) (uint64, error) {
-	return 0, nil
-}
-
-func (f *fixed) DeleteDocument(context.Context, string, string) (bool, uint64, error) {
-	return false, 0, nil
-}
-
-func (f *fixed) Document(string, string) (d governance.Document, ok bool) { return d, false }
-
-func (f *fixed) Documents(string) []governance.Document { return f.documents }
-
-func (f *fixed) DocumentsIndex() uint64 { return 1 }
+// fixed has persons who have a plan and a variant of each experiment.
+type fixed struct{}
 
 func (f *fixed) KnowsID(string) (asUser, asAnonymous bool) { return true, false }
 
@@ -55,7 +40,7 @@ func (f *fixed) MembersOf(context.Context, *parser.InCohort) (*query.Cohort, err
 
 // hundred returns 100 flags: by condition, by share, by both, and experiments.
 func hundred() *Flags {
-	store := &fixed{}
+	log := docstoretest.NewLog()
 	for i := range 100 {
 		text := [...]string{
 			`{"rules":[{"where":"plan = \"pro\" and country in (\"DE\",\"AT\")"}]}`,
@@ -63,9 +48,9 @@ func hundred() *Flags {
 			`{"rules":[{"where":"version >= \"2.1\""},{"percent":10}]}`,
 			`{"rules":[{"split":[{"variant":"on","percent":50},{"variant":"off","percent":50}]}]}`,
 		}[i%4]
-		store.documents = append(store.documents, governance.Document{Name: fmt.Sprintf("f%d", i), Value: []byte(text), Index: 1})
+		_, _ = log.Commit(context.Background(), docstore.Change{Kind: spec.Kind, Name: fmt.Sprintf("f%d", i), Value: []byte(text)})
 	}
-	return New(store, store, Options{
+	return New(docstore.New(log, log.Commit), &fixed{}, Options{
 		Now: time.Now, Log: slog.New(slog.DiscardHandler),
 		Expose: func(context.Context, *Subject, []Exposure) error { return nil },
 	})

@@ -74,35 +74,17 @@ func (c *Follower) Close() {
 	c.f.changes.followers--
 }
 
-// Run tells those who follow the flags about changes, and disables flags whose alerts fire, until the context ends.
-func (f *Flags) Run(ctx context.Context) {
-	ticker := time.NewTicker(watchPause)
-	defer ticker.Stop()
-	guarded := time.Time{}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-ticker.C:
-			f.notify()
-			if now.Sub(guarded) >= guardPause {
-				guarded = now
-				f.guard(ctx)
-			}
-		}
-	}
-}
-
-func (f *Flags) notify() {
+// notify tells those who follow the flags about changes.
+func (f *Flags) notify(context.Context) error {
 	f.changes.mu.Lock()
 	followed := f.changes.followers > 0
 	f.changes.mu.Unlock()
 	if !followed {
-		return
+		return nil
 	}
 	r, err := f.rules()
 	if err != nil {
-		return // the next evaluation reports it
+		return err
 	}
 	f.changes.mu.Lock()
 	defer f.changes.mu.Unlock()
@@ -111,4 +93,5 @@ func (f *Flags) notify() {
 		close(f.changes.changed)
 		f.changes.changed = make(chan struct{})
 	}
+	return nil
 }

@@ -2,6 +2,7 @@ package flags
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -26,21 +27,29 @@ type members struct {
 	cohort  *query.Cohort
 }
 
-// of returns the names of those cohorts that a person is in.
-func (c *cohorts) of(ctx context.Context, f *Flags, all []*parser.InCohort, person uint32) ([]any, error) {
+// cohortsOf returns the names of those cohorts that a person is in, of the cohorts that the evaluated flags use. One that cannot be
+// read fails only the flags that use it.
+func (e *evaluation) cohortsOf(ctx context.Context, person uint32) []any {
 	in := []any{}
-	for _, cohort := range all {
-		name := cohortName(cohort)
-		current, err := c.find(name).read(ctx, f, cohort)
-		if err != nil {
-			return nil, err
-		}
-		isOld := int(person)>>6 < len(current.Members)
-		if isOld && current.Members.Has(person) {
-			in = append(in, name)
+	e.failed = nil
+	for _, flag := range e.names {
+		for _, cohort := range e.rules.flags[flag].cohorts {
+			name := cohortName(cohort)
+			current, err := e.f.cohorts.find(name).read(ctx, e.f, cohort)
+			if err != nil {
+				if e.failed == nil {
+					e.failed = map[string]error{}
+				}
+				e.failed[flag] = fmt.Errorf("flag %q: %w", flag, err)
+				continue
+			}
+			isOld := int(person)>>6 < len(current.Members)
+			if isOld && current.Members.Has(person) {
+				in = append(in, name)
+			}
 		}
 	}
-	return in, nil
+	return in
 }
 
 func (c *cohorts) find(name string) *members {

@@ -21,17 +21,8 @@ import (
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/segment/batch"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
 )
-
-// Store stores documents.
-type Store interface {
-	PutDocumentIf(ctx context.Context, kind, name string, version uint64, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
-	DocumentsIndex() uint64 // log entry that changed a document last
-}
 
 // Persons knows the people for whom flags are evaluated.
 type Persons interface {
@@ -86,7 +77,9 @@ type Result struct {
 	Reason     Reason
 	Experiment string // "" if the flag does not divide people in an experiment
 	OnUse      bool   // the app records who sees the variant
-	Rule       int    // number of the rule that applies, from 1; 0 for none
+	// Err says why the flag has no value for this person, such as a cohort that cannot be read. Only Flag is set then.
+	Err  error
+	Rule int // number of the rule that applies, from 1; 0 for none
 }
 
 // Options are the settings of Flags.
@@ -95,17 +88,15 @@ type Options struct {
 	Log *slog.Logger
 	// Expose stores events that say who is in an experiment. Those with an ID that is stored already count once.
 	Expose func(ctx context.Context, who *Subject, exposures []Exposure) error
-	Leads  func() error // nil while this node decides on writes
 	// Queries computes plans of experiments.
 	Queries Queries
-	// FiresSince reports whether an alert fires, and has begun to after a time.
-	FiresSince func(alert string, after time.Time) bool
 }
 
 // Flags evaluates flags.
 type Flags struct {
-	store   Store
-	persons Persons
+	documents *docstore.Store
+	flags     *docstore.Collection[Flag]
+	persons   Persons
 	Options
 
 	current   atomic.Pointer[rules]
@@ -115,25 +106,24 @@ type Flags struct {
 	cohorts cohorts
 	exposed exposed
 	changes changes
-	writing sync.Mutex // held from reading a flag until its next version is stored
 }
 
 // New returns the flags of a store.
-func New(store Store, persons Persons, options Options) *Flags {
-	return &Flags{store: store, persons: persons, Options: options}
+func New(documents *docstore.Store, persons Persons, options Options) *Flags {
+	return &Flags{documents: documents, flags: docstore.Open(documents, &spec), persons: persons, Options: options}
 }
 
 // rules returns the flags as they are now.
 func (f *Flags) rules() (*rules, error) {
 	now := f.Now()
-	index := f.store.DocumentsIndex()
+	index := f.documents.Index()
 	if r := f.current.Load(); r != nil && f.checked.Load() == index && now.Before(r.until) {
 		return r, nil
 	}
 	f.compiling.Lock()
 	defer f.compiling.Unlock()
-	index = f.store.DocumentsIndex()
-	documents := f.store.Documents(DocumentKind)
+	index = f.documents.Index()
+	documents := f.flags.AllStored()
 	r := f.current.Load()
 	if r == nil || !now.Before(r.until) || !r.isFrom(documents) {
 		next, err := compile(documents, now, f.Log)
@@ -148,7 +138,7 @@ func (f *Flags) rules() (*rules, error) {
 }
 
 // isFrom reports whether these are the flags of the rules.
-func (r *rules) isFrom(documents []governance.Document) bool {
+func (r *rules) isFrom(documents []docstore.Document) bool {
 	last := uint64(0)
 	for _, d := range documents {
 		last = max(last, d.Index)
@@ -237,6 +227,7 @@ type evaluation struct {
 
 	id      string            // Person.FirstID, or that of a new person
 	has     map[string]string // variants by experiment that the person has
+	failed  map[string]error  // by the name of a flag that has no value
 	results []Result
 	fresh   map[string]string // variants by experiment that the person would get, and does not have yet
 }
@@ -270,10 +261,7 @@ func (e *evaluation) assign(ctx context.Context) error {
 
 func (e *evaluation) run(ctx context.Context) error {
 	r := e.rules
-	attributes, err := e.attributes(ctx)
-	if err != nil {
-		return err
-	}
+	attributes := e.attributes(ctx)
 	var met []any
 	for _, name := range e.names {
 		for rule, holds := range r.flags[name].conditions {
@@ -293,6 +281,10 @@ func (e *evaluation) run(ctx context.Context) error {
 	e.results = make([]Result, 0, len(e.names))
 	e.fresh = nil
 	for _, name := range e.names {
+		if err := e.failureOf(name); err != nil {
+			e.results = append(e.results, Result{Flag: name, Err: err})
+			continue
+		}
 		result := r.flags[name].result(client.EvalFeature(ctx, name))
 		e.results = append(e.results, result)
 		if _, isAssigned := e.has[result.Experiment]; result.Experiment != "" && !isAssigned && r.keeps(&result) {
@@ -305,10 +297,23 @@ func (e *evaluation) run(ctx context.Context) error {
 	return nil
 }
 
+// failureOf returns why a flag has no value: one of its cohorts cannot be read, or one of a flag that it requires.
+func (e *evaluation) failureOf(name string) error {
+	if len(e.failed) == 0 {
+		return nil
+	}
+	for _, needed := range e.rules.withRequired([]string{name}) {
+		if err := e.failed[needed]; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // attributes returns what is known about the person, and sets id and has.
-func (e *evaluation) attributes(ctx context.Context) (attributes map[string]any, err error) {
+func (e *evaluation) attributes(ctx context.Context) map[string]any {
 	who := e.who
-	attributes = maps.Clone(who.Attributes)
+	attributes := maps.Clone(who.Attributes)
 	if attributes == nil {
 		attributes = map[string]any{}
 	}
@@ -329,10 +334,8 @@ func (e *evaluation) attributes(ctx context.Context) (attributes map[string]any,
 				nested(attributes, trait.Path, scan.ValueOf(trait))
 			}
 		}
-		if isKnown && len(e.rules.cohorts) > 0 {
-			if attributes[cohortsAttribute], err = e.f.cohorts.of(ctx, e.f, e.rules.cohorts, known.Number); err != nil {
-				return nil, err
-			}
+		if isKnown {
+			attributes[cohortsAttribute] = e.cohortsOf(ctx, known.Number)
 		}
 	}
 	id := cmp.Or(who.UserID, who.AnonymousID)
@@ -342,7 +345,7 @@ func (e *evaluation) attributes(ctx context.Context) (attributes map[string]any,
 			attributes[name] = value
 		}
 	}
-	return attributes, nil
+	return attributes
 }
 
 // withRequired appends the flags that others require.

@@ -14,17 +14,43 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"spoor/engine/query/parser"
 	"spoor/engine/value"
+	"spoor/server/analytics/alerts"
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
 )
 
-// DocumentKind is the kind of the documents that hold flags.
-const DocumentKind = "flag"
+var spec = docstore.Spec[Flag]{
+	Kind: "flag", Noun: "flag", ErrorCode: "bad_flag",
+	Limits:     docstore.Limits{Documents: MaxFlags, Bytes: docstore.MaxBytes, Versions: docstore.DefaultVersions},
+	References: (*Flag).references, NoPersonalData: true, Rebuild: docstore.RebuildAll,
+	Serves: func(f *Flag, as string) bool {
+		kind := f.variants()[0].Value.Kind()
+		isComparable := kind != '{' && kind != '['
+		return isComparable && slices.ContainsFunc(f.variants(), func(v Variant) bool { return asRequirement(v.Name) == as })
+	},
+	Stamp: func(f *Flag, name string, version uint64) { f.Name, f.Index = name, version },
+}
+
+// asRequirement is docstore.Ref.As for a flag of which another one requires a variant.
+func asRequirement(variant string) string {
+	return fmt.Sprintf("a requirement for the variant %q", variant)
+}
+
+func (f *Flag) references() []docstore.Ref {
+	refs := docstore.RefsTo(alerts.Definitions.Kind, f.StopOn...)
+	for _, needed := range f.Requires {
+		refs = append(refs, docstore.Ref{Kind: "flag", Name: needed.Flag, As: asRequirement(needed.Variant)})
+	}
+	for i := range f.Rules {
+		refs = append(refs, queries.ConditionRefs(f.Rules[i].Where)...)
+	}
+	return refs
+}
 
 // Limits of flags.
 const (
@@ -158,16 +184,6 @@ type Version struct {
 	Changed   string         `json:"changed,omitzero"`
 	ChangedBy string         `json:"changedBy,omitzero"`
 	Comment   string         `json:"comment,omitzero"`
-}
-
-// read decodes a stored flag.
-func read(d governance.Document) (*Flag, error) {
-	var f Flag
-	if err := json.Unmarshal(d.Value, &f); err != nil {
-		return nil, fmt.Errorf("flag %.100q is not readable: %w", d.Name, err)
-	}
-	f.Name, f.Index = d.Name, d.Index
-	return &f, nil
 }
 
 // variants returns the variants of a flag, those without a value with their name.

@@ -11,12 +11,12 @@ import (
 
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
 )
 
 // Queries runs queries.
 type Queries interface {
-	ParseQuery(text string) (*parser.Query, error)
 	RunTogether(ctx context.Context, queries []*parser.Query) []query.Outcome
 }
 
@@ -61,7 +61,7 @@ func (f *Flags) Plan(c *api.Request) (any, error) {
 	if len(request.Split) < 2 || !(slices.Min(request.Split) > 0) {
 		return nil, invalid("split must have the shares of at least two variants, each above 0")
 	}
-	q, err := f.Queries.ParseQuery(request.Query)
+	q, err := queries.Parse(request.Query)
 	if err != nil {
 		return nil, err
 	}
@@ -70,13 +70,13 @@ func (f *Flags) Plan(c *api.Request) (any, error) {
 	}
 	goal := &q.Experiment.Goals[0]
 	plan := &Plan{Goal: goal.String()}
-	queries := make([]*parser.Query, len(planDays))
+	runs := make([]*parser.Query, len(planDays))
 	for i, days := range planDays {
-		if queries[i], err = f.Queries.ParseQuery(baseline(goal, request.Where, days)); err != nil {
+		if runs[i], err = queries.Parse(baseline(goal, request.Where, days)); err != nil {
 			return nil, err
 		}
 	}
-	for i, outcome := range f.Queries.RunTogether(c.Reading, queries) {
+	for i, outcome := range f.Queries.RunTogether(c.Reading, runs) {
 		if outcome.Err != nil {
 			return nil, outcome.Err
 		}

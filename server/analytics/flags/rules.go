@@ -14,7 +14,7 @@ import (
 	"github.com/growthbook/growthbook-golang"
 
 	"spoor/engine/query/parser"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
 )
 
 // rules are all flags at one moment, ready for evaluation. They are never changed.
@@ -27,7 +27,6 @@ type rules struct {
 	client *growthbook.Client
 	// attributes are the paths of attributes that conditions read: traits, if the app does not send them.
 	attributes []string
-	cohorts    []*parser.InCohort
 
 	// payload is the response of GrowthBook's features endpoint: the flags that an SDK can evaluate by itself. The others are in
 	// left.
@@ -40,7 +39,8 @@ type compiled struct {
 	*Flag
 	variants []Variant
 	standard int
-	rules    map[string]*Rule // by the ID of the feature's rule
+	cohorts  []*parser.InCohort // that its conditions use
+	rules    map[string]*Rule   // by the ID of the feature's rule
 	// conditions are those of the rules, by the name that rulesAttribute has for them. The server decides them, and leaves only
 	// the rest to GrowthBook: shares, experiments and required flags.
 	conditions map[string]predicate
@@ -48,8 +48,8 @@ type compiled struct {
 	onlyOne    bool // everybody has the same variant
 }
 
-// feature is a flag in GrowthBook's format: https://docs.growthbook.io/lib/build-your-own
-type feature struct {
+// growthBookFeature is a flag in GrowthBook's format: https://docs.growthbook.io/lib/build-your-own
+type growthBookFeature struct {
 	DefaultValue json.RawMessage `json:"defaultValue"`
 	Rules        []featureRule   `json:"rules,omitempty"`
 }
@@ -91,14 +91,16 @@ const personAttribute = "spoorPerson"
 const hashVersion = 2
 
 // compile makes the rules of flags at a time.
-func compile(documents []governance.Document, now time.Time, log *slog.Logger) (*rules, error) {
+func compile(documents []docstore.Document, now time.Time, log *slog.Logger) (*rules, error) {
 	r := &rules{flags: map[string]*compiled{}, until: now.AddDate(100, 0, 0)}
-	features := map[string]*feature{}
+	features := map[string]*growthBookFeature{}
 	for _, d := range documents {
 		r.index = max(r.index, d.Index)
-		f, err := read(d)
+		f := &Flag{}
+		err := json.Unmarshal(d.Value, f)
+		f.Name, f.Index = d.Name, d.Index
 		if err != nil {
-			log.Error("cannot use a flag", "error", err)
+			log.Error("cannot use a flag", "flag", d.Name, "error", err)
 			continue
 		}
 		c := &compiled{Flag: f, variants: f.variants(), standard: f.standard(), rules: map[string]*Rule{}, conditions: map[string]predicate{}}
@@ -136,8 +138,8 @@ func compile(documents []governance.Document, now time.Time, log *slog.Logger) (
 }
 
 // feature translates a flag, except for what it requires.
-func (r *rules) feature(c *compiled, now time.Time) (*feature, error) {
-	f := &feature{DefaultValue: json.RawMessage(c.variants[c.standard].Value)}
+func (r *rules) feature(c *compiled, now time.Time) (*growthBookFeature, error) {
+	f := &growthBookFeature{DefaultValue: json.RawMessage(c.variants[c.standard].Value)}
 	c.onlyOne = true
 	if c.Disabled {
 		return f, nil
@@ -152,7 +154,7 @@ func (r *rules) feature(c *compiled, now time.Time) (*feature, error) {
 			return nil, err
 		}
 		r.attributes = append(r.attributes, where.attributes...)
-		r.cohorts = append(r.cohorts, where.cohorts...)
+		c.cohorts = append(c.cohorts, where.cohorts...)
 		out := featureRule{ID: strconv.Itoa(i), exported: where.exported, HashAttribute: rule.Unit, HashVersion: hashVersion}
 		if where.holds != nil {
 			name := c.Name + " " + out.ID
@@ -227,7 +229,7 @@ func (c *compiled) split(out *featureRule, rule *Rule) {
 }
 
 // require puts a rule before the others for each flag that a flag depends on: if that has another variant, the default counts.
-func (r *rules) require(features map[string]*feature) {
+func (r *rules) require(features map[string]*growthBookFeature) {
 	for _, name := range r.names {
 		c := r.flags[name]
 		if c.Disabled {

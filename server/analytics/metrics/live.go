@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"context"
-	"log/slog"
 	"maps"
 	"reflect"
 	"slices"
@@ -10,8 +9,6 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
-
-	"spoor/server/core/api"
 )
 
 const (
@@ -50,18 +47,6 @@ type liveMetric struct {
 type liveWindow struct {
 	Window
 	version uint64
-}
-
-// Run keeps the windows current while clients follow them, until ctx ends.
-func (m *Metrics) Run(ctx context.Context, now func() time.Time, log *slog.Logger) {
-	api.Repeat(ctx, log, updatePause, func() {
-		if !m.live.isFollowed() {
-			return
-		}
-		if err := m.update(ctx, now()); err != nil && ctx.Err() == nil {
-			log.Warn("cannot update the metrics; retrying", "error", err)
-		}
-	})
 }
 
 // update reads what is due. The longer a metric takes, the longer is the pause until the next time.

@@ -7,8 +7,8 @@
 package metrics
 
 import (
+	"bytes"
 	"context"
-	"fmt"
 	"net/http"
 	"regexp"
 	"slices"
@@ -16,15 +16,17 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
+	"github.com/valyala/fasthttp"
 
-	"spoor/engine/query"
 	"spoor/engine/query/parser"
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/httpd"
+	"spoor/server/core/platform"
+	"spoor/server/core/tasks"
 )
-
-// DocumentKind is the kind of the documents that hold metrics.
-const DocumentKind = "metric"
 
 // Limits of metrics.
 const (
@@ -40,15 +42,12 @@ const (
 	defaultWindows  = 60
 )
 
-// Store keeps documents and runs queries.
-type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
-	ParseQuery(text string) (*parser.Query, error)
-	// RunTogether runs queries on the events of the same moment.
-	RunTogether(ctx context.Context, queries []*parser.Query) []query.Outcome
+var spec = docstore.Spec[Metric]{
+	Kind: "metric", Noun: "metric", ErrorCode: "bad_metric",
+	Limits:         docstore.Limits{Documents: MaxMetrics, Bytes: 128 << 10, Versions: docstore.DefaultVersions},
+	References:     func(m *Metric) []docstore.Ref { return queries.Refs(m.Query) },
+	NoPersonalData: true, Rebuild: docstore.RebuildAll,
+	Stamp: func(m *Metric, name string, version uint64) { m.Name, m.Index = name, version },
 }
 
 // Metric is a query with a name.
@@ -74,34 +73,57 @@ type Metric struct {
 
 // Metrics handles requests, and streams values to clients.
 type Metrics struct {
-	store Store
-	live  live
+	metrics   *docstore.Collection[Metric]
+	positions *docstore.Collection[remoteState]
+	runner    *queries.Runner
+	live      live
 }
 
 // New returns the metrics of a store.
-func New(store Store) *Metrics {
-	return &Metrics{store: store, live: live{metrics: map[string]*liveMetric{}, texts: map[uint64][][]byte{}}}
+func New(documents *docstore.Store, runner *queries.Runner) *Metrics {
+	return &Metrics{
+		metrics: docstore.Open(documents, &spec), positions: docstore.Open(documents, &remoteSpec), runner: runner,
+		live: live{metrics: map[string]*liveMetric{}, texts: map[uint64][][]byte{}},
+	}
 }
 
-func (m *Metrics) read(d governance.Document) (*Metric, error) {
-	var metric Metric
-	err := json.Unmarshal(d.Value, &metric)
-	if err == nil {
-		err = m.prepare(&metric)
+// Register adds the feature to a server. remote gets the values by remote write, if it has a URL.
+func Register(env *platform.Env, runner *queries.Runner, remote Remote) {
+	m := New(env.Documents, runner)
+	env.Tasks.OnEveryNode(tasks.Job{Name: "update the metrics", Every: updatePause, Run: func(ctx context.Context) error {
+		if !m.live.isFollowed() {
+			return nil
+		}
+		return m.update(ctx, env.Now())
+	}})
+	if remote.URL != "" {
+		w := m.NewRemoteWriter(RemoteOptions{Remote: remote, Project: env.Project, Log: env.Log, Now: env.Now})
+		env.Tasks.OnLeader(tasks.Job{Name: "send metrics by remote write", Every: remoteTick, MaxPause: remoteMaxPause, Run: w.SendDue})
+		env.HTTP.AddMetrics(env.IfLeader(w.WriteMetrics))
 	}
-	if err != nil {
-		return nil, fmt.Errorf("metric %q cannot be used any more, save it again: %w", d.Name, err)
+	follow := func(ctx *fasthttp.RequestCtx, _ httpd.Target) error {
+		return env.HTTP.Listen(ctx, func() (httpd.Subscription, error) { return m.Follow(), nil })
 	}
-	metric.Name = d.Name
-	metric.Index = d.Index
-	return &metric, nil
+	scrape := func(r *api.Request) (any, error) {
+		var out bytes.Buffer
+		m.WritePrometheus(r.Reading, &out, r.Now)
+		return api.Raw{ContentType: httpd.MetricsType, Body: out.Bytes()}, nil
+	}
+	env.HTTP.Add([]httpd.Route{
+		{Method: "GET", Path: "/api/metrics", Name: "business_metrics", Key: auth.Read, JSON: m.List},
+		{Method: "GET", Path: "/api/metrics/*", Name: "business_metric", Key: auth.Read, RunsQueries: true, JSON: m.Get},
+		{Method: "PUT", Path: "/api/metrics/*", Name: "business_metric", Key: auth.Edit, MaxBody: httpd.SmallBody, Versioned: true, Audit: "metric.save", JSON: m.Put},
+		{Method: "DELETE", Path: "/api/metrics/*", Name: "business_metric", Key: auth.Edit, Versioned: true, Audit: "metric.delete", JSON: m.metrics.HandleDelete},
+		{Method: "GET", Path: "/api/live/metrics", Name: "live_metrics", Key: auth.Read, HTTP: follow},
+		{Method: "GET", Path: "/metrics/business", Name: "business_prometheus", Key: auth.Read, RunsQueries: true, JSON: scrape},
+	})
 }
 
 // all returns the metrics that can be used, sorted by name.
 func (m *Metrics) all() []*Metric {
 	var all []*Metric
-	for _, d := range m.store.Documents(DocumentKind) {
-		if metric, err := m.read(d); err == nil {
+	for _, metric := range m.metrics.All() {
+		if m.prepare(metric) == nil {
 			all = append(all, metric)
 		}
 	}
@@ -117,7 +139,7 @@ func (m *Metrics) prepare(metric *Metric) (err error) {
 			return invalid("lateness must be a duration such as 1m, and at most %d hours", int(MaxLateness.Hours()))
 		}
 	}
-	q, err := m.store.ParseQuery(metric.Query)
+	q, err := queries.Parse(metric.Query)
 	if err != nil {
 		return err
 	}
@@ -162,16 +184,7 @@ func invalid(format string, args ...any) error {
 
 // List returns all metrics, sorted by name.
 func (m *Metrics) List(*api.Request) (any, error) {
-	list := []Metric{}
-	for _, d := range m.store.Documents(DocumentKind) {
-		var metric Metric
-		if json.Unmarshal(d.Value, &metric) == nil {
-			metric.Name = d.Name
-			metric.Index = d.Index
-			list = append(list, metric)
-		}
-	}
-	return map[string][]Metric{"metrics": list}, nil
+	return map[string][]*Metric{"metrics": m.metrics.All()}, nil
 }
 
 // WithWindows is a metric with its latest values.
@@ -182,19 +195,17 @@ type WithWindows struct {
 
 // Get returns a metric with as many windows as the URL parameter windows says.
 func (m *Metrics) Get(c *api.Request) (any, error) {
-	d, ok := m.store.Document(DocumentKind, c.Name)
-	if !ok {
-		return nil, unknown(c.Name)
+	metric, err := m.metrics.Read(c)
+	if err != nil {
+		return nil, err
 	}
 	windows := defaultWindows
 	if text := c.Arg("windows"); text != "" {
-		var err error
 		if windows, err = strconv.Atoi(text); err != nil || windows < 1 || windows > MaxWindows {
 			return nil, api.Fail(http.StatusBadRequest, "bad_argument", "windows must be a number from 1 to %d", MaxWindows)
 		}
 	}
-	metric, err := m.read(d)
-	if err != nil {
+	if err := m.prepare(metric); err != nil {
 		return nil, err
 	}
 	history, err := m.history(c.Reading, metric, windows, c.Now, nil)
@@ -202,10 +213,6 @@ func (m *Metrics) Get(c *api.Request) (any, error) {
 		return nil, err
 	}
 	return WithWindows{*metric, history}, nil
-}
-
-func unknown(name string) error {
-	return api.Fail(http.StatusNotFound, "not_found", "unknown metric %.100q; GET /api/metrics lists them", name)
 }
 
 // goodName is what Prometheus accepts as the name of a metric, without upper case and colons.
@@ -230,26 +237,9 @@ func (m *Metrics) Put(c *api.Request) (any, error) {
 	if err := m.prepare(&metric); err != nil {
 		return nil, err
 	}
-	if _, exists := m.store.Document(DocumentKind, c.Name); !exists && len(m.store.Documents(DocumentKind)) >= MaxMetrics {
-		return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are already %d metrics; delete some", MaxMetrics)
-	}
-	value, err := json.Marshal(metric)
-	if err != nil {
+	if err := m.metrics.Replace(c, &metric); err != nil {
 		return nil, err
 	}
-	if c.Index, err = m.store.PutDocument(c.Context, DocumentKind, c.Name, value); err != nil {
-		return nil, err
-	}
-	metric.Name = c.Name
-	metric.Index = c.Index
 	metric.Warnings = m.warnings(c.Context, &metric, c.Now)
 	return metric, nil
-}
-
-// Delete deletes a metric. No event is deleted, so it can be created again with its history.
-func (m *Metrics) Delete(c *api.Request) (any, error) {
-	if err := c.Delete(m.store, DocumentKind, unknown(c.Name)); err != nil {
-		return nil, err
-	}
-	return map[string]bool{"deleted": true}, nil
 }

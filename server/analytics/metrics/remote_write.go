@@ -15,12 +15,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/klauspost/compress/snappy"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"spoor/engine/query/parser"
-	"spoor/server/core/api"
+	"spoor/server/core/docstore"
 	"spoor/server/delivery/webhook"
 )
 
@@ -47,18 +46,14 @@ type RemoteOptions struct {
 	Project string // becomes a label, so that the metrics of several projects differ; "" for none
 	Log     *slog.Logger
 	Now     func() time.Time
-	Leads   func() error                    // nil while this node decides on writes
-	CatchUp func(ctx context.Context) error // returns when this node has applied what earlier leaders have stored
 }
 
 const (
-	remoteDocument = "remote_write"
-	remoteName     = "state"
+	remoteName = "state"
 
-	remoteTick       = time.Second
-	remoteFirstPause = time.Second
-	remoteMaxPause   = time.Minute
-	remoteTimeout    = 30 * time.Second // of queries and of the log, each
+	remoteTick     = time.Second
+	remoteMaxPause = time.Minute
+	remoteTimeout  = 30 * time.Second // of queries and of the log, each
 	// maxRemoteWindows is how many windows of a metric a request has.
 	maxRemoteWindows = 100
 	// remoteBacklog is how long windows wait for a server that is down.
@@ -71,6 +66,12 @@ type remoteState struct {
 	Sent map[string]int64 `json:"sent"`
 }
 
+// remoteSpec is not for a rebuild: until its events are back, windows would be sent as empty.
+var remoteSpec = docstore.Spec[remoteState]{
+	Kind: "remote_write", Noun: "position of remote write", Limits: docstore.Limits{Documents: 1, Bytes: docstore.MaxBytes},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildNone,
+}
+
 // RemoteWriter sends each window once it is final. The event store is the queue, and the log has the position. So a new
 // leader goes on where the last one was. If that had not stored its position, windows are sent again with the same
 // times, and the receiver has them only once.
@@ -78,65 +79,18 @@ type RemoteWriter struct {
 	RemoteOptions
 	metrics *Metrics
 	client  *webhook.Client
+	// unreadable are the metrics whose last query has failed. Only SendDue uses it.
+	unreadable map[string]bool
 
 	mu       sync.Mutex // guards the fields below
 	sent     int64      // samples
 	rejected int64
 	lag      time.Duration
-	err      error // of the last attempt
 }
 
-// NewRemoteWriter returns a writer. Call Run to let it work.
+// NewRemoteWriter returns a writer.
 func (m *Metrics) NewRemoteWriter(opts RemoteOptions) *RemoteWriter {
-	return &RemoteWriter{RemoteOptions: opts, metrics: m, client: webhook.NewClient(true)} // only who starts the server sets the URL
-}
-
-// Run sends windows until ctx ends.
-func (w *RemoteWriter) Run(ctx context.Context) {
-	if w.URL == "" {
-		return
-	}
-	hasCaughtUp := false
-	pause := remoteFirstPause
-	wait := time.NewTimer(remoteTick)
-	defer wait.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-wait.C:
-		}
-		wait.Reset(remoteTick)
-		if w.Leads() != nil {
-			hasCaughtUp = false
-			continue
-		}
-		err := w.step(ctx, &hasCaughtUp)
-		if ctx.Err() != nil {
-			return
-		}
-		w.note(err)
-		if err == nil {
-			pause = remoteFirstPause
-			continue
-		}
-		var refusal *webhook.Refusal
-		if errors.As(err, &refusal) {
-			pause = min(max(pause, refusal.RetryAfter), remoteMaxPause)
-		}
-		wait.Reset(pause)
-		pause = min(2*pause, remoteMaxPause)
-	}
-}
-
-// note remembers the result of an attempt, and logs the first of several failures.
-func (w *RemoteWriter) note(err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if err != nil && w.err == nil {
-		w.Log.Warn("cannot send metrics by remote write; retrying", "error", w.explain(err))
-	}
-	w.err = err
+	return &RemoteWriter{RemoteOptions: opts, metrics: m, unreadable: map[string]bool{}, client: webhook.NewClient(true)} // only who starts the server sets the URL
 }
 
 // explain returns the text of an error, with the answer of the receiver unless that repeats a secret.
@@ -153,33 +107,37 @@ func (w *RemoteWriter) explain(err error) string {
 	return text
 }
 
-func (w *RemoteWriter) step(ctx context.Context, hasCaughtUp *bool) (err error) {
-	defer api.Recover(w.Log, &err)
-	if !*hasCaughtUp {
-		limited, cancel := context.WithTimeout(ctx, remoteTimeout)
-		defer cancel()
-		if err := w.CatchUp(limited); err != nil {
-			return err
-		}
-		*hasCaughtUp = true
+// remoteFailure is an error of the receiver, with a message that has no secrets.
+type remoteFailure struct {
+	cause   error
+	message string
+}
+
+func (f *remoteFailure) Error() string { return f.message }
+func (f *remoteFailure) Unwrap() error { return f.cause }
+
+// noteUnreadable logs the first of several failures of a query. They cause no backoff, which would delay the other metrics.
+func (w *RemoteWriter) noteUnreadable(metric string, err error) {
+	switch {
+	case err == nil:
+		delete(w.unreadable, metric)
+	case !w.unreadable[metric]:
+		w.unreadable[metric] = true
+		w.Log.Warn("cannot send a metric by remote write; retrying", "error", err)
 	}
-	return w.SendDue(ctx)
 }
 
 // SendDue sends the windows that are final and have not arrived.
 func (w *RemoteWriter) SendDue(ctx context.Context) error {
-	state := remoteState{}
-	if d, ok := w.metrics.store.Document(remoteDocument, remoteName); ok {
-		_ = json.Unmarshal(d.Value, &state)
-	}
+	state := w.metrics.positions.Value(remoteName)
 	now := w.Now()
 	sent := map[string]int64{} // without deleted metrics
 	lag := time.Duration(0)
-	var unreadable, undelivered error
+	var undelivered error
 	for _, metric := range w.metrics.all() {
 		position := state.Sent[metric.Name]
 		windows, to, err := w.read(ctx, metric, position, now)
-		unreadable = errors.Join(unreadable, err)
+		w.noteUnreadable(metric.Name, err)
 		if undelivered == nil && len(windows) > 0 {
 			if undelivered = w.send(ctx, metric, windows); undelivered == nil {
 				position = to
@@ -196,18 +154,16 @@ func (w *RemoteWriter) SendDue(ctx context.Context) error {
 	w.mu.Lock()
 	w.lag = lag
 	w.mu.Unlock()
-	err := errors.Join(undelivered, unreadable)
-	if maps.Equal(sent, state.Sent) {
-		return err
+	if undelivered != nil {
+		undelivered = &remoteFailure{undelivered, w.explain(undelivered)}
 	}
-	value, failure := json.Marshal(remoteState{sent}, json.Deterministic(true))
-	if failure != nil {
-		return failure
+	if maps.Equal(sent, state.Sent) {
+		return undelivered
 	}
 	ctx, cancel := context.WithTimeout(ctx, remoteTimeout)
 	defer cancel()
-	_, failure = w.metrics.store.PutDocument(ctx, remoteDocument, remoteName, value)
-	return errors.Join(err, failure)
+	_, failure := w.metrics.positions.Put(ctx, remoteName, &remoteState{sent})
+	return errors.Join(undelivered, failure)
 }
 
 // finalUntil returns the end of the last window that is final, in microseconds.
@@ -241,7 +197,7 @@ func (w *RemoteWriter) read(ctx context.Context, metric *Metric, after int64, no
 	ctx, cancel := context.WithTimeout(ctx, remoteTimeout)
 	defer cancel()
 	q := metric.between(earlier, to)
-	outcome := w.metrics.store.RunTogether(ctx, []*parser.Query{q})[0]
+	outcome := w.metrics.runner.RunTogether(ctx, []*parser.Query{q})[0]
 	if outcome.Err == nil {
 		windows, outcome.Err = metric.windows(q, outcome.Result, now)
 	}
@@ -357,9 +313,6 @@ func appendMessage(out []byte, field protowire.Number, message []byte) []byte {
 
 // WriteMetrics writes the progress in Prometheus's format. Only the leader knows it.
 func (w *RemoteWriter) WriteMetrics(out io.Writer) {
-	if w.URL == "" || w.Leads() != nil {
-		return
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	_, _ = fmt.Fprintf(out, "spoor_remote_write_samples_total %d\n", w.sent)

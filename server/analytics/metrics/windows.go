@@ -63,7 +63,7 @@ func (m *Metrics) recent(ctx context.Context, metrics []*Metric, now time.Time) 
 		earliest, _ := metric.span(defaultWindows, now) // a funnel can settle after a month of minutes
 		queries[i] = metric.between(min(from, max(settling, earliest)), to)
 	}
-	for i, outcome := range m.store.RunTogether(ctx, queries) {
+	for i, outcome := range m.runner.RunTogether(ctx, queries) {
 		var windows []Window
 		if outcome.Err == nil {
 			windows, _ = metrics[i].windows(queries[i], outcome.Result, now)
@@ -78,7 +78,7 @@ func (m *Metrics) recent(ctx context.Context, metrics []*Metric, now time.Time) 
 func (m *Metrics) warnings(ctx context.Context, metric *Metric, now time.Time) []string {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
-	outcome := m.store.RunTogether(ctx, []*parser.Query{metric.between(metric.span(1, now))})[0]
+	outcome := m.runner.RunTogether(ctx, []*parser.Query{metric.between(metric.span(1, now))})[0]
 	switch r := outcome.Result.(type) {
 	case *query.TrendResult:
 		return r.Warnings
@@ -94,7 +94,7 @@ func (m *Metrics) warnings(ctx context.Context, metric *Metric, now time.Time) [
 // was final and has the same values since was not revised.
 func (m *Metrics) history(ctx context.Context, metric *Metric, windows int, now time.Time, earlier []Window) ([]Window, error) {
 	all := metric.between(metric.span(windows, now))
-	outcome := m.store.RunTogether(ctx, []*parser.Query{all})[0]
+	outcome := m.runner.RunTogether(ctx, []*parser.Query{all})[0]
 	if outcome.Err != nil {
 		return nil, outcome.Err
 	}
@@ -112,7 +112,7 @@ func (m *Metrics) history(ctx context.Context, metric *Metric, windows int, now 
 			compared = append(compared, w)
 		}
 	}
-	for i, outcome := range m.store.RunTogether(ctx, queries) {
+	for i, outcome := range m.runner.RunTogether(ctx, queries) {
 		if outcome.Err != nil {
 			return nil, outcome.Err
 		}

@@ -3,18 +3,18 @@ package reports
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"regexp"
 	"strings"
 	"time"
 
-	"spoor/engine/query"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/table"
 	"spoor/server/analytics/boards"
+	"spoor/server/analytics/queries"
 	"spoor/server/analytics/reports/chart"
+	"spoor/server/core/docstore"
 )
 
 // content is what a report shows, in the words and numbers of its language.
@@ -90,25 +90,19 @@ type source struct{ title, note, text, query string }
 func (r *Reports) sources(report *Report) (about boards.Board, list []source, err error) {
 	switch {
 	case report.Board != "":
-		d, ok := r.store.Document(boards.DocumentKind, report.Board)
-		if !ok {
+		board := docstore.Open(r.documents, &boards.Boards).Find(report.Board)
+		if board == nil {
 			return about, nil, invalid("the dashboard %.100q does not exist", report.Board)
 		}
-		if err := json.Unmarshal(d.Value, &about); err != nil {
-			return about, nil, fmt.Errorf("read the dashboard %q: %w", report.Board, err)
-		}
+		about = *board
 		for _, tile := range about.Tiles {
 			list = append(list, source{tile.Title, tile.Note, tile.Text, tile.Query})
 		}
 		return about, list, nil
 	case report.SavedQuery != "":
-		d, ok := r.store.Document(query.QueryDocument, report.SavedQuery)
-		if !ok {
+		saved := docstore.Open(r.documents, &queries.SavedQueries).Find(report.SavedQuery)
+		if saved == nil {
 			return about, nil, invalid("the saved query %.100q does not exist", report.SavedQuery)
-		}
-		var saved struct{ Query, Description string }
-		if err := json.Unmarshal(d.Value, &saved); err != nil {
-			return about, nil, fmt.Errorf("read the saved query %q: %w", report.SavedQuery, err)
 		}
 		return about, []source{{note: saved.Description, query: saved.Query}}, nil
 	}

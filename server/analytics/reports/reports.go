@@ -15,23 +15,47 @@ import (
 	"net/mail"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"spoor/server/analytics/boards"
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
+	"spoor/server/core/docstore"
+	"spoor/server/core/tasks"
+	"spoor/server/delivery/channels"
 	"spoor/server/delivery/notify"
-	"spoor/server/ingestion/governance"
 )
 
-// Kinds of documents.
-const (
-	ReportDocument = "report"
-	StateDocument  = "report_state" // one for each report that has ever been due
-	SecretDocument = "report_secret"
-)
+var spec = docstore.Spec[Report]{
+	Kind: "report", Noun: "report", ErrorCode: "bad_report",
+	Limits: docstore.Limits{Documents: MaxReports, Bytes: 128 << 10, Versions: docstore.DefaultVersions},
+	References: func(r *Report) []docstore.Ref {
+		refs := slices.Concat(queries.Refs(r.Query), docstore.RefsTo(boards.Boards.Kind, r.Board), docstore.RefsTo(queries.SavedQueries.Kind, r.SavedQuery))
+		for _, name := range r.Channels {
+			refs = append(refs, docstore.Ref{Kind: channels.Spec.Kind, Name: name, As: channels.ForReports})
+		}
+		return refs
+	},
+	NoPersonalData: true, Rebuild: docstore.RebuildAll,
+	Stamp: func(r *Report, name string, version uint64) { r.Name, r.Index = name, version },
+}
+
+// stateSpec has a document for each report that has ever been due. Its addresses are those of readers, not of tracked persons.
+var stateSpec = docstore.Spec[state]{
+	Kind: "report_state", Noun: "state of a report", PartOf: spec.Kind, Limits: docstore.Limits{Documents: MaxReports, Bytes: docstore.MaxBytes},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildAll,
+}
+
+var secretSpec = docstore.Spec[[]byte]{
+	Kind: "report_secret", Noun: "secret of reports", Limits: docstore.Limits{Documents: 1, Bytes: 1 << 10},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildSecrets,
+	Withhold: func(string, *[]byte) (*[]byte, string) {
+		return nil, "gets a new value, so readers can only unsubscribe with the link in a new message"
+	},
+}
 
 // Limits of reports.
 const (
@@ -40,16 +64,6 @@ const (
 	MaxTitleBytes = 200
 	MaxQueryBytes = 16 << 10
 )
-
-// Store keeps documents and checks queries.
-type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
-	// CheckQuery parses a query and returns its kind.
-	CheckQuery(text string) (kind string, err error)
-}
 
 // Report is a dashboard or a query that people get regularly.
 type Report struct {
@@ -79,13 +93,8 @@ type Options struct {
 	Sender *notify.Sender
 	Log    *slog.Logger
 	Now    func() time.Time
-	Leads  func() error // nil while this node decides on writes
-	// CatchUp returns when this node has applied all that any leader has committed before.
-	CatchUp func(context.Context) error
 	// Query runs a query and returns its result as JSON.
 	Query func(ctx context.Context, text string) ([]byte, error)
-	// Channel finds a channel of alerts.
-	Channel func(name string) (notify.Channel, bool)
 	// Dashboard is the URL of the dashboard, for links. Without it, nobody can unsubscribe with a link.
 	Dashboard string
 	Random    io.Reader // for the secret in these links
@@ -94,49 +103,33 @@ type Options struct {
 // Reports handles requests, and sends the reports while this node leads.
 type Reports struct {
 	Options
-	store Store
-	// writing is held from reading a document until its change is stored.
-	writing sync.Mutex
-
-	mu       sync.Mutex
-	attempts map[string]*attempt // by report
-
-	deliveries sync.WaitGroup
+	documents *docstore.Store
+	reports   *docstore.Collection[Report]
+	states    *docstore.Collection[state]
+	secrets   *docstore.Collection[[]byte]
+	channels  *docstore.Collection[notify.Channel]
+	outbox    tasks.Outbox // by report
 }
 
-// New returns the reports of a store. Call Watch to send them.
-func New(store Store, opts Options) *Reports {
-	return &Reports{Options: opts, store: store, attempts: map[string]*attempt{}}
+// New returns the reports of a store. Watch sends them.
+func New(documents *docstore.Store, opts Options) *Reports {
+	return &Reports{
+		Options: opts, documents: documents, reports: docstore.Open(documents, &spec), states: docstore.Open(documents, &stateSpec),
+		secrets: docstore.Open(documents, &secretSpec), channels: docstore.Open(documents, &channels.Spec),
+		outbox: tasks.Outbox{Log: opts.Log, Now: opts.Now, MaxSending: maxSending, FirstPause: firstPause, MaxPause: maxPause},
+	}
 }
 
 func invalid(format string, args ...any) error {
 	return api.Fail(http.StatusBadRequest, "bad_report", format, args...)
 }
 
-func unknownReport(name string) error {
-	return api.Fail(http.StatusNotFound, "not_found", "unknown report %.100q; GET /api/reports lists them", name)
-}
-
-func read(d governance.Document) (*Report, error) {
-	var report Report
-	err := json.Unmarshal(d.Value, &report)
-	if err == nil {
-		err = report.Schedule.prepare()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("report %q cannot be used any more, save it again: %w", d.Name, err)
-	}
-	report.Name = d.Name
-	report.Index = d.Index
-	return &report, nil
-}
-
 func (r *Reports) find(name string) (*Report, error) {
-	d, ok := r.store.Document(ReportDocument, name)
-	if !ok {
-		return nil, unknownReport(name)
+	report, err := r.reports.Get(name)
+	if err != nil {
+		return nil, err
 	}
-	return read(d)
+	return report, report.Schedule.prepare()
 }
 
 // decode reads a report from a request and validates it.
@@ -176,7 +169,7 @@ func (r *Reports) checkSource(report *Report) error {
 		return invalid("the query has %d bytes, the limit is %d", len(report.Query), MaxQueryBytes)
 	}
 	if report.Query != "" {
-		_, err := r.store.CheckQuery(report.Query)
+		_, err := queries.Parse(report.Query)
 		return err
 	}
 	_, _, err := r.sources(report)
@@ -202,8 +195,8 @@ func (r *Reports) checkRecipients(report *Report) error {
 		report.Channels = []string{}
 	}
 	for _, name := range report.Channels {
-		channel, ok := r.Channel(name)
-		if !ok {
+		channel := r.channels.Find(name)
+		if channel == nil {
 			return invalid("unknown channel %.100q; create it with PUT /api/channels/NAME", name)
 		}
 		if channel.Type == notify.PagerDuty {
@@ -225,16 +218,11 @@ type Status struct {
 	Error        string   `json:"error,omitzero"` // why nothing can be sent; it is tried again
 }
 
-func (r *Reports) status(d governance.Document) Status {
-	report, err := read(d)
-	if err != nil {
-		s := Status{Error: err.Error()}
-		_ = json.Unmarshal(d.Value, &s.Report)
-		s.Name = d.Name
-		s.Index = d.Index
-		return s
+func (r *Reports) status(report *Report) Status {
+	if err := report.Schedule.prepare(); err != nil {
+		return Status{Report: *report, Error: fmt.Sprintf("report %q cannot be used any more, save it again: %v", report.Name, err)}
 	}
-	stored := r.state(d.Name)
+	stored := r.states.Value(report.Name)
 	s := Status{
 		Report: *report, Next: report.Schedule.next(r.Now()).UTC(), Sent: stored.Sent, Failed: stored.Failed,
 		Unsubscribed: stored.Unsubscribed,
@@ -242,10 +230,8 @@ func (r *Reports) status(d governance.Document) Status {
 	if len(report.Emails) > 0 && !r.Sender.SendsMail() {
 		s.Error = notify.ErrNoMailServer.Error()
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if try := r.attempts[d.Name]; try != nil && try.err != nil {
-		s.Error = try.err.Error()
+	if err := r.outbox.Failure(report.Name).Err; err != nil {
+		s.Error = err.Error()
 	}
 	return s
 }
@@ -253,19 +239,19 @@ func (r *Reports) status(d governance.Document) Status {
 // List returns all reports, sorted by name.
 func (r *Reports) List(*api.Request) (any, error) {
 	list := []Status{}
-	for _, d := range r.store.Documents(ReportDocument) {
-		list = append(list, r.status(d))
+	for _, report := range r.reports.All() {
+		list = append(list, r.status(report))
 	}
 	return map[string][]Status{"reports": list}, nil
 }
 
 // Get returns a report.
 func (r *Reports) Get(c *api.Request) (any, error) {
-	d, ok := r.store.Document(ReportDocument, c.Name)
-	if !ok {
-		return nil, unknownReport(c.Name)
+	report, err := r.reports.Read(c)
+	if err != nil {
+		return nil, err
 	}
-	return r.status(d), nil
+	return r.status(report), nil
 }
 
 // Put creates or replaces a report. Readers who have unsubscribed stay so.
@@ -277,70 +263,35 @@ func (r *Reports) Put(c *api.Request) (any, error) {
 	if len(report.Emails)+len(report.Channels) == 0 {
 		return nil, invalid("the report has nobody to go to; add emails or channels")
 	}
-	r.writing.Lock()
-	defer r.writing.Unlock()
-	report.Since = c.Now.UTC()
-	d, exists := r.store.Document(ReportDocument, c.Name)
-	if !exists && len(r.store.Documents(ReportDocument)) >= MaxReports {
-		return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are already %d reports; delete some", MaxReports)
-	}
-	if exists {
-		if earlier, err := read(d); err == nil && earlier.Schedule.same(&report.Schedule) {
+	_, err = r.reports.Save(c, func(earlier *Report) (*Report, error) {
+		report.Since = c.Now.UTC()
+		if earlier != nil && earlier.Schedule.prepare() == nil && earlier.Schedule.same(&report.Schedule) {
 			report.Since = earlier.Since
 		}
-	}
-	value, err := json.Marshal(report)
+		return report, nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	if c.Index, err = r.store.PutDocument(c.Context, ReportDocument, c.Name, value); err != nil {
-		return nil, err
-	}
-	return r.status(governance.Document{Name: c.Name, Value: value, Index: c.Index}), nil
+	return r.status(report), nil
 }
 
 func (s *Schedule) same(other *Schedule) bool {
 	return s.Every == other.Every && s.Weekday == other.Weekday && s.Hour == other.Hour && s.Zone == other.Zone
 }
 
-// Delete deletes a report.
-func (r *Reports) Delete(c *api.Request) (any, error) {
-	r.writing.Lock()
-	defer r.writing.Unlock()
-	err := c.Delete(r.store, ReportDocument, unknownReport(c.Name))
-	if err != nil {
-		return nil, err
-	}
-	if _, exists := r.store.Document(StateDocument, c.Name); exists {
-		if _, c.Index, err = r.store.DeleteDocument(c.Context, StateDocument, c.Name); err != nil {
-			return nil, err
-		}
-	}
-	return map[string]bool{"deleted": true}, nil
-}
-
-// Uses returns the names of the reports that go to a channel.
-func (r *Reports) Uses(channel string) (names []string) {
-	for _, d := range r.store.Documents(ReportDocument) {
-		if report, err := read(d); err == nil && slices.Contains(report.Channels, channel) {
-			names = append(names, d.Name)
-		}
-	}
-	return names
-}
-
-// Preview returns a report as a page: the one in the URL parameter report, or the stored one.
-func (r *Reports) Preview(c *api.Request) (page string, err error) {
+// Preview returns a report as a page: the one whose JSON is text, or without that the stored one.
+func (r *Reports) Preview(ctx context.Context, name, text string) (page string, err error) {
 	var report *Report
-	if text := c.Arg("report"); text != "" {
+	if text != "" {
 		report, err = r.decode([]byte(text))
 	} else {
-		report, err = r.find(c.Name)
+		report, err = r.find(name)
 	}
 	if err != nil {
 		return "", err
 	}
-	shown, err := r.compose(c.Reading, report, c.Now)
+	shown, err := r.compose(ctx, report, r.Now())
 	if err != nil {
 		return "", err
 	}
@@ -384,7 +335,7 @@ func (r *Reports) Send(c *api.Request) (any, error) {
 	}
 	recipients := r.recipients(report)
 	if !isTest {
-		s := r.state(report.Name)
+		s := r.states.Value(report.Name)
 		recipients = slices.DeleteFunc(recipients, func(to delivery) bool { return s.hasUnsubscribed(to) })
 	}
 	if len(recipients) == 0 {

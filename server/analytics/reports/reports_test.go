@@ -19,8 +19,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server/core/api"
+	"spoor/server/core/docstore"
+	"spoor/server/core/docstore/docstoretest"
+	"spoor/server/delivery/channels"
 	"spoor/server/delivery/notify"
-	"spoor/server/ingestion/governance"
 )
 
 // world is a log of documents, a clock, and a chat.
@@ -29,8 +31,7 @@ type world struct {
 	chat *httptest.Server
 
 	mu        sync.Mutex
-	documents map[string]governance.Document
-	index     uint64
+	documents *docstore.Store
 	now       time.Time
 	received  []string
 	status    int // of the chat
@@ -38,7 +39,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, documents: map[string]governance.Document{}, status: http.StatusOK, now: time.Date(2026, 12, 18, 12, 0, 0, 0, time.UTC)}
+	w := &world{t: t, documents: docstoretest.New(), status: http.StatusOK, now: time.Date(2026, 12, 18, 12, 0, 0, 0, time.UTC)}
 	w.chat = httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.mu.Lock()
@@ -47,48 +48,10 @@ func newWorld(t *testing.T) *world {
 		out.WriteHeader(w.status)
 	}))
 	t.Cleanup(w.chat.Close)
+	_, err := docstore.Open(w.documents, &channels.Spec).Put(t.Context(), "team", &notify.Channel{Type: notify.Slack, URL: w.chat.URL})
+	require.NoError(t, err)
 	return w
 }
-
-func (w *world) PutDocument(ctx context.Context, kind, name string, value []byte) (uint64, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if ctx.Err() != nil { // a node that leads no longer commits nothing
-		return 0, ctx.Err()
-	}
-	w.index++
-	w.documents[kind+"/"+name] = governance.Document{Name: name, Value: value, Index: w.index}
-	return w.index, nil
-}
-
-func (w *world) DeleteDocument(_ context.Context, kind, name string) (bool, uint64, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	_, ok := w.documents[kind+"/"+name]
-	delete(w.documents, kind+"/"+name)
-	w.index++
-	return ok, w.index, nil
-}
-
-func (w *world) Document(kind, name string) (governance.Document, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	d, ok := w.documents[kind+"/"+name]
-	return d, ok
-}
-
-func (w *world) Documents(kind string) (out []governance.Document) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for k, d := range w.documents {
-		if strings.HasPrefix(k, kind+"/") {
-			out = append(out, d)
-		}
-	}
-	return out
-}
-
-func (w *world) CheckQuery(string) (string, error) { return "trend", nil }
 
 // run returns two series, one of which has a name that wants to be code.
 func (w *world) run(_ context.Context, text string) ([]byte, error) {
@@ -113,17 +76,14 @@ func (w *world) messages() []string {
 }
 
 func (w *world) leader() *Reports {
-	return New(w, Options{
+	return New(w.documents, Options{
 		Sender: notify.NewSender(notify.Options{AllowPrivate: true}), Log: slog.New(slog.DiscardHandler), Random: rand.Reader,
 		Now: func() time.Time {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			return w.now
 		},
-		Leads: func() error { return nil }, CatchUp: func(context.Context) error { return nil }, Query: w.run,
-		Channel: func(name string) (notify.Channel, bool) {
-			return notify.Channel{Type: notify.Slack, URL: w.chat.URL}, name == "team"
-		},
+		Query:     w.run,
 		Dashboard: "https://spoor.example",
 	})
 }
@@ -138,8 +98,8 @@ const weekly = `{"title":"Numbers","query":"trend count of any by plan","schedul
 
 // sendDue sends what is due, and waits for it.
 func sendDue(ctx context.Context, r *Reports) {
-	r.SendDue(ctx)
-	r.deliveries.Wait()
+	_ = r.SendDue(ctx)
+	r.outbox.Wait()
 }
 
 func TestAReportIsSentOnceAlsoByOtherLeaders(t *testing.T) {
@@ -169,11 +129,11 @@ func TestAReportIsSentOnceAlsoByOtherLeaders(t *testing.T) {
 	require.Equal(t, "2027-01-13T09:00:00Z", status.Sent.Format(time.RFC3339))
 }
 
-func mustFind(t *testing.T, w *world) governance.Document {
+func mustFind(t *testing.T, w *world) *Report {
 	t.Helper()
-	d, ok := w.Document(ReportDocument, "weekly")
-	require.True(t, ok)
-	return d
+	report, err := docstore.Open(w.documents, &spec).Get("weekly")
+	require.NoError(t, err)
+	return report
 }
 
 func TestAFailedMessageIsRepeatedAndAnInterruptedOneIsNot(t *testing.T) {
@@ -225,7 +185,7 @@ func TestMailServersCanAnswerInAnyEncoding(t *testing.T) {
 	w.put(r, weekly)
 	to := delivery{ID: "1", Email: "ada@example.com"}
 	require.NoError(t, r.updateState(t.Context(), "weekly", func(s *state) { s.finish(to, "550 Empf\xe4nger unbekannt") }))
-	require.Equal(t, "550 Empf\uFFFDnger unbekannt", r.state("weekly").Failed[to.Email])
+	require.Equal(t, "550 Empf\uFFFDnger unbekannt", r.states.Value("weekly").Failed[to.Email])
 }
 
 func TestNamesOfEventsCannotBecomeCode(t *testing.T) {
@@ -295,14 +255,14 @@ func TestAReportThatCannotWorkIsRefused(t *testing.T) {
 	for text, body := range map[string]string{
 		"one of board":         `{"title":"x","schedule":{"every":"day"}}`,
 		"does not exist":       `{"title":"x","board":"b","schedule":{"every":"day"}}`,
-		"every must be":        `{"title":"x","query":"q","schedule":{"every":"year"}}`,
-		"unknown time zone":    `{"title":"x","query":"q","schedule":{"every":"day","timezone":"Berlin"}}`,
-		"hour must be":         `{"title":"x","query":"q","schedule":{"every":"day","hour":24}}`,
-		"nobody to go to":      `{"title":"x","query":"q","schedule":{"every":"day"}}`,
-		"is not a mail":        `{"title":"x","query":"q","schedule":{"every":"day"},"emails":["ada"]}`,
-		"unknown channel":      `{"title":"x","query":"q","schedule":{"every":"day"},"channels":["nobody"]}`,
-		"control characters":   `{"title":"x\r\nBcc: all@example.com","query":"q","schedule":{"every":"day"}}`,
-		"language must be":     `{"title":"x","query":"q","schedule":{"every":"day"},"language":"xx"}`,
+		"every must be":        `{"title":"x","query":"trend count of any","schedule":{"every":"year"}}`,
+		"unknown time zone":    `{"title":"x","query":"trend count of any","schedule":{"every":"day","timezone":"Berlin"}}`,
+		"hour must be":         `{"title":"x","query":"trend count of any","schedule":{"every":"day","hour":24}}`,
+		"nobody to go to":      `{"title":"x","query":"trend count of any","schedule":{"every":"day"}}`,
+		"is not a mail":        `{"title":"x","query":"trend count of any","schedule":{"every":"day"},"emails":["ada"]}`,
+		"unknown channel":      `{"title":"x","query":"trend count of any","schedule":{"every":"day"},"channels":["nobody"]}`,
+		"control characters":   `{"title":"x\r\nBcc: all@example.com","query":"trend count of any","schedule":{"every":"day"}}`,
+		"language must be":     `{"title":"x","query":"trend count of any","schedule":{"every":"day"},"language":"xx"}`,
 		"body must be a repor": `{"titel":"x"}`,
 	} {
 		_, err := r.Put(&api.Request{Context: t.Context(), Name: "x", Body: []byte(body), Now: r.Now()})

@@ -8,11 +8,12 @@ import (
 	"encoding/base64"
 	"fmt"
 	"html/template"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+
+	"spoor/server/core/docstore"
 )
 
 // secretName is the name of the document with the key that signs the links. All nodes and reports share it.
@@ -22,20 +23,9 @@ const secretBytes = 32
 
 // secret returns the key of the links, which the first one creates.
 func (r *Reports) secret(ctx context.Context) ([]byte, error) {
-	r.writing.Lock()
-	defer r.writing.Unlock()
-	if d, ok := r.store.Document(SecretDocument, secretName); ok {
-		return d.Value, nil
-	}
-	random := make([]byte, secretBytes)
-	if _, err := io.ReadFull(r.Random, random); err != nil {
-		return nil, err
-	}
-	key := []byte(base64.RawURLEncoding.EncodeToString(random))
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	_, err := r.store.PutDocument(ctx, SecretDocument, secretName, key)
-	return key, err
+	return r.secrets.GetOrCreate(ctx, secretName, docstore.Random(r.Random, secretBytes))
 }
 
 // sign returns the signature of a link, which is only valid for one reader of one report.
@@ -82,7 +72,7 @@ func (r *Reports) AskUnsubscribe(reader Reader) (page string, status int) {
 		return invalidLink()
 	}
 	lang := languages[report.Language]
-	if slices.Contains(r.state(report.Name).Unsubscribed, strings.ToLower(reader.Email)) {
+	if slices.Contains(r.states.Value(report.Name).Unsubscribed, strings.ToLower(reader.Email)) {
 		return unsubscribed(lang, report, reader)
 	}
 	return write(unsubscribePage{
@@ -131,8 +121,8 @@ func (r *Reports) Unsubscribe(ctx context.Context, reader Reader, undo bool) (pa
 
 // reportOf returns the report of a link; nil if the link is not valid.
 func (r *Reports) reportOf(reader Reader) *Report {
-	d, ok := r.store.Document(SecretDocument, secretName)
-	if !ok || !hmac.Equal([]byte(reader.Key), []byte(sign(d.Value, reader.Report, reader.Email))) {
+	key := r.secrets.Value(secretName)
+	if key == nil || !hmac.Equal([]byte(reader.Key), []byte(sign(key, reader.Report, reader.Email))) {
 		return nil
 	}
 	report, err := r.find(reader.Report)

@@ -1,7 +1,6 @@
 package reports
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,11 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 
-	"spoor/server/core/api"
+	"spoor/server/core/tasks"
+	"spoor/server/delivery/channels"
 	"spoor/server/delivery/notify"
 )
 
@@ -44,15 +42,6 @@ func (d *delivery) name() string {
 	return d.Email
 }
 
-// attempt is what the leader knows about sending a report. It is not in the log.
-type attempt struct {
-	first   time.Time
-	running bool
-	next    time.Time
-	pause   time.Duration
-	err     error // of the last attempt
-}
-
 const (
 	tick          = 5 * time.Second
 	firstPause    = 15 * time.Second
@@ -63,92 +52,38 @@ const (
 	queryTimeout  = 2 * time.Minute // of all queries of a report
 )
 
-// Watch sends the reports that are due until ctx ends.
-func (r *Reports) Watch(ctx context.Context) {
-	defer r.deliveries.Wait()
-	api.Repeat(ctx, r.Log, tick, func() {
-		if r.Leads() == nil {
-			r.SendDue(ctx)
-		}
-	})
+// Watch returns the job that sends the reports.
+func (r *Reports) Watch() tasks.Job {
+	return tasks.Job{Name: "send reports", Every: tick, Run: r.SendDue, Stop: r.outbox.Wait}
 }
 
-// SendDue begins to send the reports that are due.
-func (r *Reports) SendDue(ctx context.Context) {
-	hasCaughtUp := false
-	for _, d := range r.store.Documents(ReportDocument) {
-		report, err := read(d)
-		if err != nil || !r.isDue(report) {
+// SendDue begins to send the reports that are due. A new leader must have applied what the last one has sent.
+func (r *Reports) SendDue(ctx context.Context) error {
+	r.outbox.Retain(r.reports.Has)
+	for _, report := range r.reports.All() {
+		if report.Schedule.prepare() != nil || !r.isDue(report) {
 			continue
 		}
-		if !hasCaughtUp { // a new leader may not have applied what the last one has sent
-			if err := r.catchUp(ctx); err != nil {
-				r.Log.Warn("cannot send reports yet", "error", err)
-				return
+		r.outbox.Send(report.Name, func() error {
+			err := r.deliver(ctx, report)
+			if err != nil {
+				r.Log.Warn("cannot send a report; retrying", "report", report.Name, "error", err)
 			}
-			hasCaughtUp = true
-			if !r.isDue(report) {
-				continue
-			}
-		}
-		if r.begin(report.Name) {
-			r.deliveries.Go(func() { r.end(report.Name, r.deliver(ctx, report)) })
-		}
+			return err
+		})
 	}
-}
-
-func (r *Reports) catchUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
-	defer cancel()
-	return r.CatchUp(ctx)
+	return nil
 }
 
 // isDue reports whether there is something to send.
 func (r *Reports) isDue(report *Report) bool {
-	s := r.state(report.Name)
+	s := r.states.Value(report.Name)
 	return len(s.Pending) > 0 || r.newlyDue(report, &s)
 }
 
 func (r *Reports) newlyDue(report *Report, s *state) bool {
 	due := report.Schedule.latest(r.Now())
 	return due.After(s.Due) && due.After(report.Since)
-}
-
-// begin reports whether a report can be sent now, and marks it as being sent.
-func (r *Reports) begin(name string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	running := 0
-	for _, try := range r.attempts {
-		if try.running {
-			running++
-		}
-	}
-	try := r.attempts[name]
-	if try == nil {
-		try = &attempt{first: r.Now(), pause: firstPause}
-		r.attempts[name] = try
-	}
-	if running >= maxSending || try.running || r.Now().Before(try.next) {
-		return false
-	}
-	try.running = true
-	return true
-}
-
-func (r *Reports) end(name string, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err == nil {
-		delete(r.attempts, name)
-		return
-	}
-	r.Log.Warn("cannot send a report; retrying", "report", name, "error", err)
-	try := r.attempts[name]
-	try.running = false
-	try.err = err
-	try.next = r.Now().Add(try.pause)
-	try.pause = min(2*try.pause, maxPause)
 }
 
 // recipients returns a delivery for everybody who gets a report, once for each address.
@@ -164,7 +99,7 @@ func (r *Reports) recipients(report *Report) []delivery {
 		add(email)
 	}
 	for _, name := range report.Channels {
-		if channel, ok := r.Channel(name); ok && channel.Type == notify.Email {
+		if channel := r.channels.Value(name); channel.Type == notify.Email {
 			for _, email := range channel.To {
 				add(email)
 			}
@@ -177,7 +112,6 @@ func (r *Reports) recipients(report *Report) []delivery {
 
 // deliver sends a report to all who have not got it.
 func (r *Reports) deliver(ctx context.Context, report *Report) (err error) {
-	defer api.Recover(r.Log, &err)
 	err = r.updateState(ctx, report.Name, func(s *state) {
 		if !r.newlyDue(report, s) {
 			return
@@ -189,13 +123,13 @@ func (r *Reports) deliver(ctx context.Context, report *Report) (err error) {
 	if err != nil {
 		return err
 	}
-	s := r.state(report.Name)
+	s := r.states.Value(report.Name)
 	if err := r.giveUpOn(ctx, report.Name, &s); err != nil || len(s.Pending) == 0 {
 		return err
 	}
-	queries, cancel := context.WithTimeout(ctx, queryTimeout)
+	reading, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	shown, err := r.compose(queries, report, s.Due)
+	shown, err := r.compose(reading, report, s.Due)
 	if err != nil {
 		return err
 	}
@@ -228,16 +162,14 @@ func (r *Reports) giveUpOn(ctx context.Context, name string, s *state) error {
 			}
 		}
 	})
-	*s = r.state(name)
+	*s = r.states.Value(name)
 	return err
 }
 
 // lastingFailure returns the last error of a report that could not be sent for too long.
 func (r *Reports) lastingFailure(name string) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if try := r.attempts[name]; try != nil && r.Now().Sub(try.first) > giveUp {
-		return try.err
+	if failure := r.outbox.Failure(name); r.Now().Sub(failure.Since) > giveUp {
+		return failure.Err
 	}
 	return nil
 }
@@ -316,9 +248,9 @@ func (r *Reports) send(ctx context.Context, report *Report, shown *content, to d
 			return err
 		}
 	} else {
-		found, ok := r.Channel(to.Channel)
-		if !ok { // a store that was rebuilt from its archive has no channels, because of their secrets
-			return errors.New("the channel does not exist; create it again")
+		found, err := channels.Find(r.channels, to.Channel)
+		if err != nil {
+			return err
 		}
 		channel = found
 		message = notify.Message{Title: shown.subject(), Text: shown.text(styleOf(channel.Type)), Link: shown.Link}
@@ -329,32 +261,12 @@ func (r *Reports) send(ctx context.Context, report *Report, shown *content, to d
 	return r.Sender.Send(ctx, channel, message)
 }
 
-func (r *Reports) state(name string) state {
-	s := state{}
-	if d, ok := r.store.Document(StateDocument, name); ok {
-		_ = json.Unmarshal(d.Value, &s) // one of a later version counts as none
-	}
-	return s
-}
-
 // updateState changes the state of a report, unless the report was deleted.
 func (r *Reports) updateState(ctx context.Context, name string, change func(*state)) error {
-	r.writing.Lock()
-	defer r.writing.Unlock()
-	if _, exists := r.store.Document(ReportDocument, name); !exists {
-		return nil
-	}
-	s := r.state(name)
-	change(&s)
-	value, err := json.Marshal(s, json.Deterministic(true), jsontext.AllowInvalidUTF8(true)) // mail servers answer in any encoding
-	if err != nil {
-		return err
-	}
-	if d, _ := r.store.Document(StateDocument, name); bytes.Equal(value, d.Value) {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	_, err = r.store.PutDocument(ctx, StateDocument, name, value)
-	return err
+	return r.states.Update(ctx, name, func(s *state) error {
+		change(s)
+		return nil
+	})
 }

@@ -1,14 +1,19 @@
 package exports
 
 import (
-	"context"
+	"cmp"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json"
 
+	"spoor/server/archive"
 	"spoor/server/core/api"
+	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/httpd"
+	"spoor/server/core/platform"
 )
 
 // Status is an export and its progress.
@@ -30,27 +35,35 @@ type Status struct {
 	Error   string `json:"error,omitempty"`
 }
 
-func notFound(name string) error {
-	return api.Fail(http.StatusNotFound, "not_found", "unknown export %.100q; GET /api/exports lists them", name)
+// Register adds the feature to a server. x is nil if it has no archive; the definitions that a rebuild restores then wait for one.
+func Register(env *platform.Env, x *Exports) {
+	docstore.Open(env.Documents, &spec)
+	routes := []httpd.Route{
+		{Method: "GET", Path: "/api/exports", Name: "raw_exports", Key: auth.Read, JSON: x.List},
+		{Method: "POST", Path: "/api/exports", Name: "raw_exports", Key: auth.Admin, Audit: "export.create", JSON: x.Create},
+		{Method: "POST", Path: "/api/exports/*/cancel", Name: "raw_export_cancel", Key: auth.Admin, Versioned: true, Audit: "export.cancel", JSON: x.Cancel},
+		{Method: "GET", Path: "/api/exports/*", Name: "raw_export", Key: auth.Read, JSON: x.Get},
+		{Method: "DELETE", Path: "/api/exports/*", Name: "raw_export", Key: auth.Admin, Versioned: true, Audit: "export.delete", JSON: x.Remove},
+	}
+	for i := range routes {
+		if x == nil {
+			routes[i].JSON = func(*api.Request) (any, error) { return nil, archive.ErrNone(http.StatusConflict) }
+		}
+	}
+	env.HTTP.Add(routes)
 }
 
 // definition reads a document.
 func (x *Exports) definition(name string) (d Definition, index uint64, err error) {
-	doc, ok := x.store.Document(DocumentKind, name)
-	if !ok {
-		return d, 0, notFound(name)
-	}
-	if err := json.Unmarshal(doc.Value, &d); err != nil {
-		return d, 0, api.Fail(http.StatusInternalServerError, "internal", "the definition of export %.100q is invalid",
-			name)
-	}
-	return d, doc.Index, nil
+	index = x.definitions.Version(name)
+	found, err := x.definitions.Get(name)
+	return *cmp.Or(found, &d), index, err
 }
 
 // List returns all exports, sorted by name.
 func (x *Exports) List(*api.Request) (any, error) {
 	list := []Status{}
-	for _, doc := range x.store.Documents(DocumentKind) {
+	for _, doc := range x.definitions.AllStored() {
 		s, err := x.status(doc.Name)
 		if err != nil {
 			return nil, err
@@ -61,7 +74,10 @@ func (x *Exports) List(*api.Request) (any, error) {
 }
 
 // Get returns an export.
-func (x *Exports) Get(c *api.Request) (any, error) { return x.status(c.Name) }
+func (x *Exports) Get(c *api.Request) (any, error) {
+	c.Version = new(x.definitions.Version(c.Name))
+	return x.status(c.Name)
+}
 
 // create is the body of a request to create an export.
 type create struct {
@@ -110,11 +126,11 @@ func (x *Exports) Create(c *api.Request) (any, error) {
 		if old.State == "" {
 			return x.status(r.Name)
 		}
-	} else if len(x.store.Documents(DocumentKind)) >= MaxExports {
+	} else if x.definitions.Len() >= MaxExports {
 		return nil, api.Fail(http.StatusConflict, "too_many_exports", "there are already %d exports; remove one first",
 			MaxExports)
 	}
-	if c.Index, err = x.put(c.Context, r.Name, d); err != nil {
+	if c.Index, err = x.definitions.Put(c.Context, r.Name, d); err != nil {
 		return nil, err
 	}
 	x.wake()
@@ -146,14 +162,6 @@ func same(a, b *Definition) bool {
 		slices.Equal(a.Events, b.Events) && slices.Equal(a.Columns, b.Columns)
 }
 
-func (x *Exports) put(ctx context.Context, name string, d *Definition) (uint64, error) {
-	value, err := json.Marshal(d)
-	if err != nil {
-		return 0, err
-	}
-	return x.store.PutDocument(ctx, DocumentKind, name, value)
-}
-
 // Cancel stops an export and keeps its files.
 func (x *Exports) Cancel(c *api.Request) (any, error) { return x.become(c, StateCanceled) }
 
@@ -161,14 +169,14 @@ func (x *Exports) Cancel(c *api.Request) (any, error) { return x.become(c, State
 func (x *Exports) Remove(c *api.Request) (any, error) { return x.become(c, stateRemoved) }
 
 func (x *Exports) become(c *api.Request, state string) (any, error) {
-	d, _, err := x.definition(c.Name)
+	_, err := x.definitions.Save(c, func(*Definition) (*Definition, error) {
+		d, err := x.definitions.Get(c.Name)
+		if err == nil && d.State != stateRemoved {
+			d.State = state
+		}
+		return d, err
+	})
 	if err != nil {
-		return nil, err
-	}
-	if d.State != stateRemoved {
-		d.State = state
-	}
-	if c.Index, err = x.put(c.Context, c.Name, &d); err != nil {
 		return nil, err
 	}
 	x.wake()

@@ -19,12 +19,17 @@ import (
 	"time"
 
 	"spoor/engine/value"
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
+	"spoor/server/core/docstore"
 	"spoor/server/delivery/export"
 )
 
-// DocumentKind is the kind of the documents that define exports.
-const DocumentKind = "export"
+var spec = docstore.Spec[Definition]{
+	Kind: "export", Noun: "export", ErrorCode: "bad_export", Limits: docstore.Limits{Documents: MaxExports, Bytes: docstore.MaxBytes, Versions: docstore.DefaultVersions},
+	References:     func(d *Definition) []docstore.Ref { return queries.ConditionRefs(d.Where) },
+	NoPersonalData: true, Rebuild: docstore.RebuildAll,
+}
 
 // Limits of exports.
 const (

@@ -19,11 +19,12 @@ import (
 	"spoor/engine/event"
 	"spoor/engine/objstore"
 	"spoor/internal/grep"
-	"spoor/server"
+	"spoor/server/analytics/queries"
 	"spoor/server/archive/exports"
 	"spoor/server/archive/parquet"
 	"spoor/server/core/api"
-	"spoor/server/node"
+	serverstore "spoor/server/core/store"
+	"spoor/server/delivery/export"
 )
 
 var day0 = time.Date(2026, 5, 1, 0, 0, 0, 0, time.UTC)
@@ -41,7 +42,7 @@ func (l *log) ProposeInOrder(ctx context.Context, data []byte, prepare func()) (
 	return l.Propose(ctx, data)
 }
 func (l *log) Ready() error                         { return nil }
-func (l *log) Cluster() server.ClusterStatus        { return server.ClusterStatus{} }
+func (l *log) Cluster() serverstore.ClusterStatus   { return serverstore.ClusterStatus{} }
 func (l *log) Checkpoint(ctx context.Context) error { _, err := l.db.Checkpoint(ctx); return err }
 func (l *log) CutLog(ctx context.Context) error     { return l.Checkpoint(ctx) }
 func (l *log) Verify(context.Context) (first, last uint64, err error) {
@@ -51,7 +52,7 @@ func (l *log) Verify(context.Context) (first, last uint64, err error) {
 type world struct {
 	t     *testing.T
 	log   *log
-	back  *node.Backend
+	back  *serverstore.Store
 	store objstore.Store
 	x     *exports.Exports
 	now   time.Time
@@ -69,7 +70,7 @@ func newWorld(t *testing.T, store objstore.Store) *world {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = db.Close() })
 	w := &world{t: t, log: &log{db}, store: store, now: day0, leads: true}
-	w.back = node.NewBackend(w.log, db, func() time.Time { return w.now })
+	w.back = serverstore.New(w.log, db, func() time.Time { return w.now })
 	w.restart()
 	return w
 }
@@ -78,7 +79,7 @@ func newWorld(t *testing.T, store objstore.Store) *world {
 func (w *world) restart() { w.x = w.another() }
 
 func (w *world) another() *exports.Exports {
-	return exports.New(w.store, w.back, exports.Options{Mine: func() bool { return w.leads }, Dir: filepath.Join(w.t.TempDir(), "exports"), EraseWithin: 2 * time.Hour, Now: func() time.Time { return w.now }})
+	return exports.New(w.store, w.back, export.NewEvents(queries.NewRunner(w.back)), exports.Options{Mine: func() bool { return w.leads }, Dir: filepath.Join(w.t.TempDir(), "exports"), EraseWithin: 2 * time.Hour, Now: func() time.Time { return w.now }})
 }
 
 // fill sends some events an hour for some days.
@@ -301,7 +302,10 @@ func erase(w *world, r *erasure.Request) error {
 	if err := r.Check(); err != nil {
 		return err
 	}
-	_, _, err := w.back.Erase(context.Background(), r)
+	entry, err := engine.EraseEntry(r)
+	if err == nil {
+		_, _, err = w.back.Propose(context.Background(), entry)
+	}
 	return err
 }
 

@@ -22,21 +22,17 @@ import (
 	"spoor/segment"
 	"spoor/server/archive"
 	"spoor/server/archive/parquet"
+	"spoor/server/core/docstore"
 	"spoor/server/core/jobs"
+	"spoor/server/core/store"
+	"spoor/server/core/tasks"
 	"spoor/server/delivery/export"
-	"spoor/server/ingestion/governance"
 )
 
-// Store gives access to events and definitions.
+// Store gives access to events.
 type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
+	export.Exporter
 	View() (*engine.View, error)
-	Retention() (erasure.Retention, erasure.Cutoffs, error)
-	Export(ctx context.Context, spec export.Spec, yield func(line []byte) error) error
-	ExportParquet(ctx context.Context, spec export.Spec, w io.Writer) error
 }
 
 // Options configure Exports. Zero values have defaults.
@@ -66,10 +62,12 @@ const outputBytes = 256 << 10
 
 // Exports runs the exports of a store in a single goroutine, Run.
 type Exports struct {
-	opts  Options
-	raw   objstore.Store
-	store Store
-	woken chan struct{}
+	definitions *docstore.Collection[Definition]
+	db          *engine.DB
+	opts        Options
+	raw         objstore.Store
+	store       Store
+	woken       chan struct{}
 
 	mu       sync.Mutex
 	progress map[string]progress
@@ -92,7 +90,7 @@ type progress struct {
 }
 
 // New returns the exports of a store into an archive's object store. Run writes them.
-func New(raw objstore.Store, store Store, opts Options) *Exports {
+func New(raw objstore.Store, from *store.Store, events Store, opts Options) *Exports {
 	if opts.Leads == nil {
 		opts.Leads = opts.Mine
 	}
@@ -114,7 +112,7 @@ func New(raw objstore.Store, store Store, opts Options) *Exports {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Exports{opts: opts, raw: raw, store: store, woken: make(chan struct{}, 1), progress: map[string]progress{}}
+	return &Exports{opts: opts, raw: raw, store: events, db: from.DB, definitions: docstore.Open(from.Documents, &spec), woken: make(chan struct{}, 1), progress: map[string]progress{}}
 }
 
 func (x *Exports) wake() {
@@ -126,25 +124,8 @@ func (x *Exports) wake() {
 
 // Run writes exports until ctx is canceled. Failures are logged, shown and retried.
 func (x *Exports) Run(ctx context.Context) {
-	pause := x.opts.Every
-	for {
-		err := x.Round(ctx)
-		switch {
-		case ctx.Err() != nil:
-			return
-		case err != nil:
-			x.opts.Logger.Error("cannot write exports; retrying", "place", x.raw.String(), "error", err)
-			pause = min(2*pause, maxBackoff)
-		default:
-			pause = x.opts.Every
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-x.woken:
-		case <-time.After(pause):
-		}
-	}
+	job := tasks.Job{Name: "write exports", Every: x.opts.Every, MaxPause: maxBackoff, Wake: x.woken, Run: x.Round}
+	tasks.Repeat(ctx, x.opts.Logger.With("place", x.raw.String()), job)
 }
 
 // Round does what is due, one file of each export in turn. Run and tests call it.
@@ -163,7 +144,7 @@ func (x *Exports) Round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, x.cutoffs, err = x.store.Retention(); err != nil {
+	if _, x.cutoffs, err = x.db.Retention(); err != nil {
 		return err
 	}
 	switch {
@@ -186,7 +167,7 @@ func (x *Exports) Round(ctx context.Context) error {
 	failed := map[string]bool{}
 	for more := true; more; {
 		more = false
-		for _, doc := range x.store.Documents(DocumentKind) {
+		for _, doc := range x.definitions.AllStored() {
 			if failed[doc.Name] || !x.opts.Mine() {
 				continue
 			}
@@ -308,7 +289,7 @@ func (x *Exports) forget() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for name := range x.progress {
-		if _, there := x.store.Document(DocumentKind, name); !there {
+		if !x.definitions.Has(name) {
 			delete(x.progress, name)
 			delete(x.months, name)
 		}
@@ -417,7 +398,7 @@ func (x *Exports) cancel(ctx context.Context, name string) error {
 		return nil
 	}
 	d.State = StateCanceled
-	_, err = x.put(ctx, name, &d)
+	_, err = x.definitions.Put(ctx, name, &d)
 	return err
 }
 
@@ -526,8 +507,7 @@ func (x *Exports) purge(ctx context.Context, name string) error {
 		}
 	}
 	delete(x.months, name)
-	_, _, err := x.store.DeleteDocument(ctx, DocumentKind, name)
-	return err
+	return x.definitions.Delete(ctx, name)
 }
 
 func (x *Exports) removeAll(ctx context.Context, prefix string, wanted func(key string) bool) error {

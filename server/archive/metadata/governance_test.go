@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -13,13 +12,14 @@ import (
 	"spoor/engine/deadletter"
 	"spoor/engine/person"
 	"spoor/server/archive/metadata"
+	"spoor/server/core/docstore"
 )
 
 // files are one of each, with what is hard to write.
 func files(t testing.TB) map[string][]byte {
 	var documents, refused, dead bytes.Buffer
-	_, err := metadata.WriteDocuments(&documents, []metadata.Document{
-		{Kind: "schema", Name: "purchase <&>", Value: "{\n  \"a\": \"\\u0000\"}"}, {Kind: "key", Name: "ab12", Value: `{"sha256":"00"}`},
+	_, err := metadata.WriteDocuments(&documents, []docstore.Archived{
+		{Kind: "schema", Name: "purchase <&>", Value: []byte("{\n  \"a\": \"\\u0000\"}")}, {Kind: "key", Name: "ab12", Value: []byte(`{"sha256":"00"}`)},
 	})
 	require.NoError(t, err)
 	n, err := metadata.WriteRefused(&refused, []person.RefusedIDs{
@@ -90,12 +90,18 @@ func TestWhatIsNoSuchFileIsAnError(t *testing.T) {
 	} {
 		require.ErrorContains(t, metadata.Each(strings.NewReader(text), metadata.OfDocuments, ignore), want)
 	}
-	_, err := metadata.WriteDocuments(&bytes.Buffer{}, []metadata.Document{{Kind: "query", Name: "x", Value: "\xff"}})
+	_, err := metadata.WriteDocuments(&bytes.Buffer{}, []docstore.Archived{{Kind: "query", Name: "\xff"}})
 	require.ErrorIs(t, err, metadata.ErrLine)
-	require.True(t, slices.IsSortedFunc([]string{"schema", "key"}, func(a, b string) int {
-		return slices.Index(metadata.Kinds, a) - slices.Index(metadata.Kinds, b)
-	}), "keys come last: from then on they are asked for")
-	require.Contains(t, metadata.Kinds, "metric")
+
+	var file bytes.Buffer
+	_, err = metadata.WriteDocuments(&file, []docstore.Archived{{Kind: "secret", Name: "x", Value: []byte("\xff")}})
+	require.NoError(t, err)
+	require.NoError(t, metadata.Each(&file, metadata.OfDocuments, func(line []byte) error {
+		l, err := metadata.Read(line)
+		require.Equal(t, []byte("\xff"), l.Document.Content())
+		return err
+	}))
+	require.True(t, (&metadata.Document{Kind: "key"}).IsLast(), "keys come last, also from earlier archives: from then on they are asked for")
 }
 
 func FuzzRead(f *testing.F) {

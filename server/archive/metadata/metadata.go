@@ -1,5 +1,5 @@
-// Package metadata encodes the settings of a store as JSON lines: saved queries, boards, schemas,
-// policy, API keys, deleted ids, dead letters and retention. The archive contains them, so that a
+// Package metadata encodes the settings of a store as JSON lines: documents (see package docstore),
+// deleted ids, dead letters and retention. The archive contains them, so that a
 // restored store follows the same rules as the original.
 //
 // A file starts with a header, {"governance":{"version":1,"of":"documents"}}, followed by one item
@@ -21,13 +21,8 @@ import (
 	"spoor/engine/deadletter"
 	"spoor/engine/erasure"
 	"spoor/engine/person"
-	"spoor/server/analytics/alerts"
-	"spoor/server/analytics/annotations"
-	"spoor/server/analytics/boards"
-	"spoor/server/analytics/features"
-	"spoor/server/analytics/metrics"
-	"spoor/server/analytics/reports"
 	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
 )
 
 // Version is the version of the files.
@@ -40,16 +35,6 @@ const (
 	OfLetters   = "letters"
 	OfDeleted   = "deleted" // its lines are Deleted, which only spoor replay reads
 )
-
-// Kinds are the kinds of documents to restore, in this order. Secrets and everything that belongs
-// to a single store or cluster are excluded: the key of redaction hashes, nodes and their tokens,
-// the id of the store, the channels of alerts, the texts of public links, the key of links to unsubscribe, and the
-// deletion requests, which refer to one log. API keys contain only the SHA-256. The states of reports say who has
-// unsubscribed.
-var Kinds = []string{
-	"schema", "policy", "query", boards.DocumentKind, boards.CommentsDocument, annotations.DocumentKind, alerts.AlertDocument,
-	metrics.DocumentKind, features.DocumentKind, reports.ReportDocument, reports.StateDocument, "export", auth.DocumentKind,
-}
 
 const (
 	// MaxLineBytes is the maximum length of a line: the event of a dead letter, escaped once more.
@@ -78,7 +63,20 @@ type Document struct {
 	Kind  string `json:"kind"`
 	Name  string `json:"name"`
 	Value string `json:"value"`
+	// Bytes replaces Value if that is not UTF-8. Without either, all of the document is withheld.
+	Bytes []byte `json:"bytes,omitempty"`
+	// Notice says what to do about secrets that are withheld, because the archive is not encrypted.
+	Notice string `json:"notice,omitempty"`
+	// Last: the server needs credentials as soon as it has this document.
+	Last bool `json:"last,omitempty"`
 }
+
+// Content returns the value of the document.
+func (d *Document) Content() []byte { return append([]byte(d.Value), d.Bytes...) }
+
+// IsLast reports whether a document must be restored after all that do not make the server need credentials. Archives of earlier
+// releases have only keys of that kind, and do not say so.
+func (d *Document) IsLast() bool { return d.Last || d.Kind == auth.DocumentKind }
 
 // Refused are rejected ids, as hexadecimal hashes with a secret.
 type Refused struct {
@@ -140,15 +138,18 @@ func (f *file) add(l *Line) (err error) {
 }
 
 // WriteDocuments writes documents in the given order and returns their number.
-func WriteDocuments(w io.Writer, docs []Document) (rows int64, err error) {
+func WriteDocuments(w io.Writer, docs []docstore.Archived) (rows int64, err error) {
 	f, err := begin(w, OfDocuments)
 	if err != nil {
 		return 0, err
 	}
-	for i := range docs {
-		d := &docs[i]
-		if !utf8.ValidString(d.Value) || !utf8.ValidString(d.Name) {
+	for _, a := range docs {
+		d := &Document{Kind: a.Kind, Name: a.Name, Value: string(a.Value), Notice: a.Notice, Last: a.Last}
+		if !utf8.ValidString(d.Name) {
 			return 0, fmt.Errorf("%s %.100q: %w: invalid UTF-8", d.Kind, d.Name, ErrLine)
+		}
+		if !utf8.ValidString(d.Value) {
+			d.Value, d.Bytes = "", a.Value
 		}
 		if err := f.add(&Line{Document: d}); err != nil {
 			return 0, err

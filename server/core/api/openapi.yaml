@@ -182,6 +182,7 @@ paths:
       operationId: putFeature
       summary: Save a feature
       description: Needs an admin key or an analyst. The name has lower-case letters, digits and underscores. Everybody has a value at once.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody:
         required: true
         content:
@@ -203,6 +204,7 @@ paths:
       operationId: deleteFeature
       summary: Delete a feature, but no events
       description: Needs an admin key or an analyst.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -361,6 +363,7 @@ paths:
       summary: Set the retention period
       description: "Needs an admin key. If stored events are older, they are deleted after 24 hours (see deletesAt). Until then, set the previous retention to keep them."
       parameters:
+        - {$ref: "#/components/parameters/ifMatch"}
         - {$ref: "#/components/parameters/dryRun"}
         - {name: now, in: query, description: "1: delete older events at once.", schema: {enum: ["1"]}}
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Retention"}}}}
@@ -385,6 +388,7 @@ paths:
       operationId: putPolicy
       summary: Replace the policy
       description: Needs an admin key. Missing settings get their default; see docs/guides/data-quality.md. Applies to all events that arrive after the response.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/PolicyChange"}}}}
       responses: *policy
   /api/schemas:
@@ -425,6 +429,7 @@ paths:
       summary: "Store a new schema version, or change the mode"
       description: "Needs an admin key. With an empty body, only the mode changes. An unchanged schema creates no new version. 409 if the schema is not compatible. With dryRun, nothing is stored, and the response says which events of the last week would have been rejected."
       parameters:
+        - {$ref: "#/components/parameters/ifMatch"}
         - {$ref: "#/components/parameters/dryRun"}
         - {name: mode, in: query, description: "The default is the current mode, or observe for a new schema.", schema: {$ref: "#/components/schemas/Mode"}}
         - name: compatibility
@@ -442,6 +447,7 @@ paths:
       operationId: deleteSchema
       summary: Delete a schema and its history
       description: Needs an admin key.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -824,6 +830,7 @@ paths:
       description: >-
         Needs an admin key and an archive. Results then have stats.engine, which names the engine that answered, and
         stats.engine_note if the chosen one could not.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody: {required: true, content: *queryEngine}
       responses: *queryEngineResponses
   /api/query/running:
@@ -960,7 +967,7 @@ paths:
       description: >-
         Needs an admin key or an analyst. An earlier query with this name moves to its history. With `If-None-Match: *`, the
         response is 412 `name_taken` instead.
-      parameters: [{name: If-None-Match, in: header, description: "`*` saves only a new name.", schema: {const: "*"}}]
+      parameters: [{$ref: "#/components/parameters/ifMatch"}, {name: If-None-Match, in: header, description: "`*` saves only a new name.", schema: {const: "*"}}]
       requestBody:
         required: true
         content:
@@ -978,6 +985,7 @@ paths:
       operationId: deleteSavedQuery
       summary: Delete a saved query
       description: Needs an admin key or an analyst.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200": {description: Deleted., content: {application/json: {schema: {type: object, required: [deleted], properties: {deleted: {const: true}}}}}}
         default: {$ref: "#/components/responses/Failure"}
@@ -1013,14 +1021,14 @@ paths:
       description: >-
         Needs an admin key or an analyst. At most 200 KiB, and every query must parse. With If-Match, the board is replaced
         only if nobody changed it since; otherwise the response is 412 `changed`.
-      parameters: [&if_match {name: If-Match, in: header, description: "ETag of the board that you changed, or *.", schema: {type: string}, examples: {seen: {value: '"42"'}}}]
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/BoardChange"}}}}
       responses: *board
     delete:
       operationId: deleteBoard
       summary: Delete a board
       description: Needs an admin key or an analyst.
-      parameters: [*if_match]
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -1045,6 +1053,7 @@ paths:
       description: >-
         Needs an admin key. Whoever has the link sees the results on the board without a key, but no queries, events or
         lists of people. For an existing link, this changes its options.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody:
         required: true
         content:
@@ -1064,6 +1073,7 @@ paths:
       operationId: deleteBoardLink
       summary: Revoke the public link of a board
       description: Needs an admin key.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Revoked.
@@ -1210,12 +1220,14 @@ paths:
       operationId: putAnnotation
       summary: Change an annotation
       description: Needs an admin key or an analyst. It also adds one with an ID of your choice.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody: *annotation_change
       responses: *annotation
     delete:
       operationId: deleteAnnotation
       summary: Delete an annotation
       description: Needs an admin key or an analyst.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -1250,6 +1262,7 @@ paths:
       operationId: putFlag
       summary: Save a feature flag
       description: "Needs an admin key or an analyst. All nodes and connected apps have the change within a second. Send the ETag as If-Match to change only the version that you have seen."
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody:
         required: true
         content:
@@ -1265,6 +1278,7 @@ paths:
       operationId: deleteFlag
       summary: Delete a feature flag
       description: "Needs an admin key or an analyst. Apps then use the value in their code. To bring the flag back, save the one in the response."
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -1277,6 +1291,7 @@ paths:
       operationId: undoFlag
       summary: Bring back the previous version of a feature flag
       description: Needs an admin key or an analyst.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses: *flag
   /api/flags/{name}/check:
     parameters: [{$ref: "#/components/parameters/name"}]
@@ -1374,7 +1389,7 @@ paths:
                 required: [flags]
                 additionalProperties: false
                 properties:
-                  flags: {type: array, items: {$ref: "#/components/schemas/FlagValue"}}
+                  flags: {type: array, items: {oneOf: [{$ref: "#/components/schemas/FlagValue"}, {$ref: "#/components/schemas/FlagFailure"}]}}
                   eventStreams: {type: array, items: {type: object}}
         "304": {description: The values are still those of the ETag.}
         "400": &flag_failure
@@ -1468,12 +1483,14 @@ paths:
       operationId: putAlert
       summary: Save an alert
       description: Needs an admin key or an analyst. The history of an existing alert remains.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody: &alert_change {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/AlertChange"}}}}
       responses: *alert
     delete:
       operationId: deleteAlert
       summary: Delete an alert and its history
       description: Needs an admin key or an analyst.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -1530,6 +1547,7 @@ paths:
       operationId: putChannel
       summary: Save a notification channel
       description: Needs an admin key.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/ChannelChange"}}}}
       responses:
         "200":
@@ -1541,6 +1559,7 @@ paths:
       operationId: deleteChannel
       summary: Delete a notification channel
       description: Needs an admin key. Fails with 409 `in_use` while alerts or reports use it.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -1601,6 +1620,7 @@ paths:
       operationId: putTopic
       summary: Store the events of a Kafka topic
       description: "Needs an admin key. Leave out the URL to keep it and the password."
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody:
         required: true
         content:
@@ -1626,6 +1646,7 @@ paths:
       operationId: deleteTopic
       summary: Stop reading a Kafka topic
       description: Needs an admin key. Its events remain.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -1657,6 +1678,7 @@ paths:
       operationId: putDestination
       summary: Save a destination
       description: Needs an admin key. A new destination gets the events from now on. For an existing one, leave out `url` and `secret` to keep them.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/DestinationChange"}}}}
       responses:
         "200":
@@ -1668,6 +1690,7 @@ paths:
       operationId: deleteDestination
       summary: Delete a destination
       description: Needs an admin key.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -1730,12 +1753,14 @@ paths:
       operationId: putReport
       summary: Save a scheduled report
       description: Needs an admin key or an analyst. People who have unsubscribed stay unsubscribed.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/ReportChange"}}}}
       responses: *report
     delete:
       operationId: deleteReport
       summary: Delete a scheduled report
       description: Needs an admin key or an analyst.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -1903,6 +1928,35 @@ paths:
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
       responses:
         "200": {description: Revoked., content: {application/json: {schema: {type: object, required: [revoked], properties: {revoked: {const: true}}}}}}
+        default: {$ref: "#/components/responses/Failure"}
+  /api/history/{name}:
+    parameters: [{name: name, in: path, required: true, description: "The kind of setting, such as alert, board, flag, policy or role.", schema: {type: string}, examples: {alert: {value: alert}}}]
+    get:
+      operationId: getHistory
+      summary: List the earlier versions of a setting
+      description: Needs an admin key. Up to 50 versions, without secrets. The name of the policy is `current`.
+      parameters: [{name: name, in: query, required: true, description: Name of the setting., schema: {type: string}, examples: {alert: {value: no-purchases}}}]
+      responses:
+        "200":
+          description: The versions, the latest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [versions]
+                additionalProperties: false
+                properties:
+                  versions:
+                    type: array
+                    items:
+                      type: object
+                      required: [version, value]
+                      additionalProperties: false
+                      properties:
+                        version: {type: integer}
+                        value: {description: The setting as it was stored.}
+                        replacedAt: {type: string, format: date-time}
+                        replacedBy: {type: string}
         default: {$ref: "#/components/responses/Failure"}
   /api/audit:
     get:
@@ -2184,6 +2238,7 @@ paths:
       operationId: removeExport
       summary: Delete an export and its files
       description: "Needs an admin key. The state is `removing` until the files are deleted."
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses: *rawExport
   /api/exports/{name}/cancel:
     parameters:
@@ -2192,6 +2247,7 @@ paths:
       operationId: cancelExport
       summary: Cancel an export
       description: "Needs an admin key. The files stay, and deletions still apply to them. Create the same export again to continue."
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses: *rawExport
   /api/imports:
     get:
@@ -2706,6 +2762,7 @@ paths:
       operationId: putMember
       summary: Change a member
       description: Needs an admin key. Only owners can change owners.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody:
         required: true
         content:
@@ -2725,6 +2782,7 @@ paths:
       operationId: deleteMember
       summary: Delete an account
       description: Needs an admin key. Dashboards and saved queries of the member stay.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200": {description: Deleted., content: {application/json: {schema: {type: object, required: [deleted], additionalProperties: false, properties: {deleted: {const: true}}}}}}
         default: {$ref: "#/components/responses/Failure"}
@@ -2863,6 +2921,7 @@ paths:
       operationId: putProject
       summary: Create a project, or change its title
       description: Needs an admin key of the default project.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, additionalProperties: false, properties: {title: {type: string, maxLength: 100}}}}}
@@ -2873,6 +2932,7 @@ paths:
       operationId: deleteProject
       summary: Delete a project
       description: Needs an admin key of the default project. The data stays on the disk.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200": {description: Deleted., content: {application/json: {schema: {type: object, required: [kept_in], additionalProperties: false, properties: {kept_in: {type: string, description: Directory with its data.}}}}}}
         default: {$ref: "#/components/responses/Failure"}
@@ -2883,6 +2943,7 @@ paths:
       summary: Create or change a custom role
       description: >-
         Needs an admin key. The role is that of a viewer who sees neither these properties nor single people and events.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, required: [hidden], additionalProperties: false, properties: {hidden: {type: array, maxItems: 200, items: {type: string, examples: [email, user.phone]}}, min_persons: {type: integer, minimum: 0, maximum: 1000000, description: "Hides numbers about fewer persons. 0 shows all."}}}}}
@@ -2893,6 +2954,7 @@ paths:
       operationId: deleteRole
       summary: Delete a custom role
       description: Needs an admin key. 409 if a member has it.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200": {description: Deleted., content: {application/json: {schema: {type: object, required: [deleted], additionalProperties: false, properties: {deleted: {const: true}}}}}}
         default: {$ref: "#/components/responses/Failure"}
@@ -3085,6 +3147,7 @@ paths:
       operationId: putMetric
       summary: Save a metric
       description: Needs an admin key or an analyst. The name has lower-case letters, digits and underscores. The history is there at once.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/MetricChange"}}}}
       responses:
         "200":
@@ -3096,6 +3159,7 @@ paths:
       operationId: deleteMetric
       summary: Delete a metric, but no events
       description: Needs an admin key or an analyst.
+      parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200":
           description: Deleted.
@@ -3227,6 +3291,14 @@ components:
     apiKeyHeader: {type: apiKey, in: header, name: X-API-Key, description: "As OpenFeature's providers can send it."}
     writeKeyArgument: {type: apiKey, in: query, name: writeKey, description: "For beacons, which cannot set headers."}
   parameters:
+    ifMatch:
+      name: If-Match
+      in: header
+      description: >-
+        The version that you have read: its ETag, or its `index` in double quotes. If somebody has changed it since, nothing is
+        stored, and the response is 412 `changed`. `*` matches any version.
+      schema: {type: string}
+      examples: {seen: {value: '"42"'}}
     writeKey: {name: writeKey, in: query, description: "Write key, for clients that cannot set headers.", schema: {type: string}}
     explain: {name: explain, in: query, description: "1 shows how the query runs.", schema: {type: string}}
     cache: {name: cache, in: query, description: off ignores cached results., schema: {type: string}}
@@ -3953,6 +4025,7 @@ components:
       additionalProperties: false
       properties:
         name: {type: string, description: In its path.}
+        index: {type: integer, description: "Version, for If-Match."}
         title: {type: string}
     Passkey:
       type: object
@@ -3970,6 +4043,7 @@ components:
       additionalProperties: false
       properties:
         name: {type: string}
+        index: {type: integer, description: "Version, for If-Match."}
         hidden: {type: array, description: "Paths of properties, such as properties.email.", items: {type: string}}
         min_persons: {type: integer, description: Numbers about fewer persons are hidden.}
     Member:
@@ -3983,6 +4057,7 @@ components:
         created: {type: string, format: date-time}
         disabled: {type: boolean}
         two_factor: {type: boolean, description: Two-factor authentication is on.}
+        index: {type: integer, description: "Version, for If-Match."}
         provider: {type: boolean, description: The account belongs to a person at the identity provider.}
         last_sign_in: {type: string, format: date-time, description: Missing if the member is not signed in anywhere.}
     Invitation:
@@ -4095,6 +4170,7 @@ components:
       additionalProperties: false
       properties:
         id: {type: string}
+        index: {type: integer, description: "Version, for If-Match."}
         at: {type: string, format: date-time}
         text: {type: string}
     FlagChange:
@@ -4330,6 +4406,7 @@ components:
         anonymousIds: {type: array, items: {type: string}}
         traits: {type: object}
         cohorts: {type: array, items: {type: string}, description: Names of the saved `users` queries that find the person.}
+        brokenCohorts: {type: array, items: {type: string}, description: "Saved `users` queries that cannot run, so that nobody knows whether they find the person."}
         features: {type: object, description: The value of each feature; null for none.}
         at: {type: string, format: date-time, description: The time for which the values hold.}
         flags: {type: object, description: The value of each feature flag. Reading it puts nobody into an experiment.}

@@ -2,7 +2,7 @@
 // not know about HTTP, progress streams, the OpenAPI description, and the lists of error codes and metrics in
 // the documentation.
 //
-// On the path of an event or query, package server turns an HTTP request into a Request, calls the handler,
+// On the path of an event or query, package httpd turns an HTTP request into a Request, calls the handler,
 // and encodes the value that it returns.
 //
 // The server uses two JSON libraries. Requests and responses are read and written with
@@ -13,10 +13,13 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/netip"
+	"strconv"
+	"strings"
 	"time"
+
+	"github.com/go-json-experiment/json"
 
 	"spoor/engine/event"
 )
@@ -27,56 +30,73 @@ type Request struct {
 	Reading context.Context // for reads: it ends when the client leaves
 	Name    string          // the parameter in the path
 	Arg     func(name string) string
-	IfMatch string // the header; "" for any version
-	Body    []byte // valid until the handler returns
-	Now     time.Time
-	Caller  string // name of the member or key; "" without one
-	Member  string // ID of the member; "" for a key
-	IsOwner bool   // the caller can manage owners
-	Session string // ID of the member's session
-	// MaySee reports whether the caller may run a query, whose text can have values of hidden properties. nil: all queries.
-	MaySee  func(query string) bool
-	Address netip.Addr
-	Page    string // origin of the dashboard that sent the request, such as https://spoor.shop.example
-	Limits  event.Limits
+	// IfMatch and IfNoneMatch are the headers; "" for no condition. See CheckVersion.
+	IfMatch, IfNoneMatch string
+	Body                 []byte // valid until the handler returns
+	Now                  time.Time
+	Caller               string // name of the member or key; "" without one
+	Member               string // ID of the member; "" for a key
+	IsOwner              bool   // the caller can manage owners
+	Session              string // ID of the member's session
+	// Restriction is what the caller must not see; nil if there is none.
+	Restriction *Restriction
+	Address     netip.Addr
+	Page        string // origin of the dashboard that sent the request, such as https://spoor.shop.example
+	Limits      event.Limits
 
 	// The handler can set these for the response.
 	Index uint64 // log entry of a write
-	Tag   string // ETag of what has versions
+	// Version becomes the ETag: the log index of the last change of a document, or 0 for settings that have their defaults.
+	Version *uint64
 }
 
-// Documents deletes documents, see server.Documents.
-type Documents interface {
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
+// Restriction is what a custom role hides from a member, besides single persons and events.
+type Restriction struct {
+	Role       string
+	MinPersons int                    // hides numbers about fewer persons; 0 shows all
+	Hides      func(path string) bool // reports whether a field is hidden
 }
 
-// Delete deletes the document that the path names. missing is the error if there is none.
-func (c *Request) Delete(from Documents, kind string, missing error) error {
-	found, index, err := from.DeleteDocument(c.Context, kind, c.Name)
-	switch {
-	case err != nil:
-		return err
-	case !found:
-		return missing
+// Deleted is the response to a deletion.
+var Deleted = map[string]bool{"deleted": true}
+
+// Raw is a response that is sent as it is, instead of being encoded as JSON.
+type Raw struct {
+	ContentType string // "" for JSON
+	Body        []byte
+}
+
+// ETag returns the entity tag of a version.
+func ETag(version uint64) string { return `"` + strconv.FormatUint(version, 10) + `"` }
+
+// CheckVersion evaluates If-Match and If-None-Match (RFC 9110, section 13.1) for the current version of what the path names, which
+// is 0 if that does not exist. Weak tags count, because proxies that compress responses make tags weak.
+func (r *Request) CheckVersion(noun string, version uint64) error {
+	matches := func(header string) bool {
+		for tag := range strings.SplitSeq(header, ",") {
+			if tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/"); tag == ETag(version) || tag == "*" && version != 0 {
+				return true
+			}
+		}
+		return false
 	}
-	c.Index = index
+	switch {
+	case matches(r.IfNoneMatch):
+		return Fail(http.StatusPreconditionFailed, "name_taken", "the %s %.100q already exists; nothing was changed", noun, r.Name)
+	case r.IfMatch == "" || matches(r.IfMatch):
+		return nil
+	case version == 0:
+		return Fail(http.StatusPreconditionFailed, "changed", "the %s %.100q no longer exists; nothing was changed", noun, r.Name)
+	}
+	return Fail(http.StatusPreconditionFailed, "changed",
+		"the %s %.100q was changed by somebody else (now %s, expected %.40s); read it again before you change it", noun, r.Name, ETag(version), r.IfMatch)
+}
+
+// ReadJSON decodes a small body. It ignores unknown members unless opts say otherwise.
+func ReadJSON(data []byte, into any, opts ...json.Options) error {
+	if err := json.Unmarshal(data, into, opts...); err != nil {
+		return Fail(http.StatusBadRequest, "malformed_json", "the body is not the expected JSON object: %.200s",
+			err)
+	}
 	return nil
-}
-
-// Failure is a response other than 200.
-type Failure struct {
-	Status  int
-	Code    string // for programs, see DocumentedErrors
-	Message string // for people
-}
-
-func (f *Failure) Error() string { return f.Code + ": " + f.Message }
-
-// ErrConflict says that the log has rejected the change of a document, because another change came first. This node has applied
-// that one by now, so the same request can be sent again.
-var ErrConflict = Fail(http.StatusServiceUnavailable, "conflict", "another change came first; nothing was stored, send the request again")
-
-// Fail returns a *Failure.
-func Fail(status int, code, format string, args ...any) error {
-	return &Failure{Status: status, Code: code, Message: fmt.Sprintf(format, args...)}
 }

@@ -18,7 +18,7 @@ import (
 
 	"spoor/engine/audit"
 	"spoor/internal/sockets"
-	"spoor/server/core/api"
+	"spoor/server/core/tasks"
 )
 
 // Copies of the log for other systems. The log itself is the queue: whoever is away gets everything later.
@@ -78,7 +78,7 @@ func (l *Log) retry(ctx context.Context, what string, run func(context.Context) 
 			l.opts.Log.Warn("records of the audit log cannot be copied to "+what+" now; trying again", "error", err)
 		}
 		failing = err != nil
-		api.Sleep(ctx, forwardRetry)
+		tasks.Sleep(ctx, forwardRetry)
 		if ctx.Err() != nil {
 			return
 		}
@@ -114,7 +114,7 @@ func (l *Log) follow(ctx context.Context, state *forwardState, after uint64, put
 			return ctx.Err()
 		}
 		if len(lines) < forwardBatch {
-			api.Sleep(ctx, forwardPause)
+			tasks.Sleep(ctx, forwardPause)
 		}
 	}
 }
@@ -247,8 +247,8 @@ func (l *Log) sendToSyslog(ctx context.Context) error {
 		return nil
 	}
 	after := uint64(0)
-	if d, ok := l.store.Document(documentKind, syslogPosition); ok {
-		after, _ = strconv.ParseUint(string(d.Value), 10, 64)
+	if position := l.documents.Value(syslogPosition); position != nil {
+		after, _ = strconv.ParseUint(string(position), 10, 64)
 		after = min(after, l.store.AuditLog().Where().Next-1) // an older backup may have been restored
 	}
 	state.position.Store(max(after, 1))
@@ -269,7 +269,7 @@ func (l *Log) sendToSyslog(ctx context.Context) error {
 		if time.Now().After(next) {
 			if arrived > saved {
 				saving, cancel := context.WithTimeout(ctx, commitTimeout)
-				_, err := l.store.PutDocument(saving, documentKind, syslogPosition, strconv.AppendUint(nil, arrived, 10))
+				_, err := l.documents.Put(saving, syslogPosition, new(strconv.AppendUint(nil, arrived, 10)))
 				cancel()
 				if err != nil {
 					return err

@@ -18,16 +18,14 @@ import (
 	"time"
 
 	"spoor/engine/audit"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
 )
 
-// Store holds the audit log and its settings on all nodes.
+// Store holds the audit log on all nodes.
 type Store interface {
 	AuditLog() *audit.Store
 	// AppendAudit commits records, and deletes those with a number below first. Only the leader can.
 	AppendAudit(ctx context.Context, first uint64, records []audit.Record) error
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
 	// EachUser calls f with the ids of all users until it returns false.
 	EachUser(f func(id []byte) bool)
 }
@@ -83,30 +81,35 @@ const (
 	// maxExpiring is the time whose records can expire at once, so that a wrong clock does not delete the log.
 	maxExpiring = 31 * 24 * time.Hour
 
-	documentKind = "audit"
 	userKey      = "user-key" // secret for hashes of user ids
 	userKeyBytes = 32
 )
 
+// spec declares the secret for user IDs and the position of syslog. Both belong to the records, which no archive has.
+var spec = docstore.Spec[[]byte]{
+	Kind: "audit", Noun: "setting of the audit log", Limits: docstore.Limits{Documents: 10, Bytes: 1 << 10},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildNone,
+}
+
 // Log writes records.
 type Log struct {
-	store Store
-	opts  Options
+	store     Store
+	documents *docstore.Collection[[]byte]
+	opts      Options
 
 	mu      sync.Mutex
 	pending []Record
 	repeats repeats
 
 	flushing chan struct{} // full from reading pending until its records are stored
-	making   sync.Mutex    // held while the secret is made
 
 	forwarded [2]forwardState // to the file and to syslog
 }
 
 // New returns a log. Call Run to write what Add got.
-func New(store Store, opts Options) *Log {
+func New(store Store, documents *docstore.Store, opts Options) *Log {
 	opts.Keep = cmp.Or(opts.Keep, DefaultKeep)
-	l := &Log{store: store, opts: opts, flushing: make(chan struct{}, 1)}
+	l := &Log{store: store, documents: docstore.Open(documents, &spec), opts: opts, flushing: make(chan struct{}, 1)}
 	l.pending = []Record{l.system("server.start")}
 	return l
 }
@@ -294,27 +297,15 @@ var errNoSecret = errors.New("the leader has just made the secret for user ids, 
 
 // secret returns the secret for user ids. The leader makes it when a node needs it first.
 func (l *Log) secret() ([]byte, error) {
-	if d, ok := l.store.Document(documentKind, userKey); ok {
-		return d.Value, nil
+	if secret := l.documents.Value(userKey); secret != nil {
+		return secret, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), commitTimeout)
 	defer cancel()
 	if l.opts.Leads() != nil {
 		return nil, cmp.Or(l.opts.Send(ctx, audit.AppendEntry(nil, 0, nil)), errNoSecret)
 	}
-	l.making.Lock()
-	defer l.making.Unlock()
-	if d, ok := l.store.Document(documentKind, userKey); ok {
-		return d.Value, nil
-	}
-	secret := make([]byte, userKeyBytes)
-	if _, err := io.ReadFull(l.opts.Random, secret); err != nil {
-		return nil, err
-	}
-	if _, err := l.store.PutDocument(ctx, documentKind, userKey, secret); err != nil {
-		return nil, fmt.Errorf("make the secret for user ids: %w", err)
-	}
-	return secret, nil
+	return l.documents.GetOrCreate(ctx, userKey, docstore.Random(l.opts.Random, userKeyBytes))
 }
 
 // hideUser replaces the id of a user by its pseudonym.

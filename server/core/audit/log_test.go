@@ -2,7 +2,6 @@ package audit_test
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -21,7 +20,8 @@ import (
 
 	enginelog "spoor/engine/audit"
 	"spoor/server/core/audit"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/docstore"
+	"spoor/server/core/docstore/docstoretest"
 )
 
 // store is an audit log without a cluster.
@@ -29,11 +29,11 @@ type store struct {
 	mu        sync.Mutex
 	log       *enginelog.Store
 	index     uint64
-	documents map[string][]byte
+	documents *docstore.Store
 	down      bool
 }
 
-func newStore() *store { return &store{log: enginelog.New(), documents: map[string][]byte{}} }
+func newStore() *store { return &store{log: enginelog.New(), documents: docstoretest.New()} }
 
 func (s *store) AuditLog() *enginelog.Store { return s.log }
 
@@ -46,20 +46,6 @@ func (s *store) AppendAudit(_ context.Context, first uint64, records []enginelog
 	s.index++
 	_, err := s.log.Append(s.index, enginelog.AppendEntry(nil, first, records))
 	return err
-}
-
-func (s *store) PutDocument(_ context.Context, _, name string, value []byte) (uint64, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.documents[name] = bytes.Clone(value)
-	return 0, nil
-}
-
-func (s *store) Document(_, name string) (governance.Document, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	value, ok := s.documents[name]
-	return governance.Document{Name: name, Value: value}, ok
 }
 
 func (s *store) EachUser(func([]byte) bool) {}
@@ -101,7 +87,7 @@ func run(l *audit.Log) (stop func()) {
 func TestAFloodIsCountedAndHidesNobodyElse(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	s := newStore()
-	l := audit.New(s, options(&now))
+	l := audit.New(s, s.documents, options(&now))
 	for i := range 50_000 {
 		l.Add(viewed("flood", fmt.Sprint("user", i)))
 		l.Add(viewed("flood", "same"))
@@ -126,10 +112,10 @@ func TestAWrongClockDoesNotDeleteTheLog(t *testing.T) {
 		require.NoError(t, s.AppendAudit(t.Context(), 0, []enginelog.Record{record}))
 	}
 	now = now.AddDate(50, 0, 0)
-	run(audit.New(s, options(&now)))()
+	run(audit.New(s, s.documents, options(&now)))()
 	require.Equal(t, uint64(1), s.log.Where().First, "at most a month expires at once")
 	now = now.AddDate(-100, 0, 0) // and back
-	run(audit.New(s, options(&now)))()
+	run(audit.New(s, s.documents, options(&now)))()
 	require.Equal(t, uint64(1), s.log.Where().First)
 	lines := s.lines(t)
 	v := new(enginelog.Verifier)
@@ -149,7 +135,7 @@ func TestTheFileGoesOnWhereItEnded(t *testing.T) {
 		return string(text)
 	}
 	for i := range 3 {
-		l := audit.New(s, opts)
+		l := audit.New(s, s.documents, opts)
 		stop := run(l)
 		l.Add(viewed("k", fmt.Sprint("object", i)))
 		require.Eventually(t, func() bool { return strings.Contains(content(), fmt.Sprint("object", i)) }, 20*time.Second, 5*time.Millisecond)
@@ -162,7 +148,7 @@ func TestTheFileGoesOnWhereItEnded(t *testing.T) {
 	require.Equal(t, want, content(), "also the last record, of the stop")
 
 	require.NoError(t, os.Rename(opts.File, opts.File+".1")) // rotated
-	run(audit.New(s, opts))()
+	run(audit.New(s, s.documents, opts))()
 	require.Equal(t, strings.Join(s.lines(t), "\n")+"\n", want+content())
 }
 
@@ -170,11 +156,11 @@ func TestTheFileGoesOnWhereItEnded(t *testing.T) {
 func TestAFollowerNamesUsersThoughTheLeaderNeverDid(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	s := newStore()
-	leader := audit.New(s, options(&now))
+	leader := audit.New(s, s.documents, options(&now))
 	opts := options(&now)
 	opts.Leads = func() error { return errors.New("another node leads") }
 	opts.Send = leader.Receive
-	follower := audit.New(s, opts)
+	follower := audit.New(s, s.documents, opts)
 	follower.Begin(viewed("k", ""), "anna").Finish(audit.OK, "", false)
 	require.Error(t, follower.Flush(t.Context()), "the secret is on its way")
 	require.NoError(t, follower.Flush(t.Context()))
@@ -184,7 +170,7 @@ func TestAFollowerNamesUsersThoughTheLeaderNeverDid(t *testing.T) {
 func TestMalformedRecordsOfAnotherNodeAreRefused(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	s := newStore()
-	leader := audit.New(s, options(&now))
+	leader := audit.New(s, s.documents, options(&now))
 	sent := enginelog.AppendEntry(nil, 0, []enginelog.Record{{JSON: []byte(`{"action":,}`)}})
 	require.ErrorIs(t, leader.Receive(t.Context(), sent), audit.ErrMalformed)
 	require.ErrorIs(t, leader.Receive(t.Context(), sent[:5]), audit.ErrMalformed)
@@ -201,7 +187,7 @@ func TestSyslogGetsEveryRecordThoughTheCollectorBreaks(t *testing.T) {
 	opts.Syslog, err = audit.ParseSyslog("syslog://" + ln.Addr().String())
 	require.NoError(t, err)
 	s := newStore()
-	l := audit.New(s, opts)
+	l := audit.New(s, s.documents, opts)
 	stop := run(l)
 	defer stop()
 

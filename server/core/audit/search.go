@@ -171,7 +171,7 @@ func (l *Log) pseudonymOf(id string) (string, error) {
 	if strings.HasPrefix(id, "u_") && len(id) == 2+2*pseudonymBytes {
 		return id, nil
 	}
-	if _, ok := l.store.Document(documentKind, userKey); !ok {
+	if !l.documents.Has(userKey) {
 		return "nobody", nil // no record is about a user
 	}
 	return l.Pseudonym(id)

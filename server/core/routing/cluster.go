@@ -120,3 +120,12 @@ func (n SingleNode) Transfer(context.Context, string) error { return errSingleNo
 func (n SingleNode) NewToken(context.Context, time.Duration) (membership.Token, error) {
 	return membership.Token{}, errSingleNode
 }
+
+// CatchUp returns when this node has applied everything that was committed before the call.
+func CatchUp(ctx context.Context, c Cluster) error {
+	index, err := c.ReadIndex(ctx)
+	if err != nil {
+		return err
+	}
+	return c.WaitApplied(ctx, index)
+}

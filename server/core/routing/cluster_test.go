@@ -29,6 +29,7 @@ import (
 	"spoor/server"
 	"spoor/server/core/audit"
 	"spoor/server/core/auth"
+	"spoor/server/core/store"
 	"spoor/server/delivery/notify"
 	"spoor/server/ingestion/compat"
 	"spoor/server/ingestion/compat/segment"
@@ -120,7 +121,8 @@ func start(t *testing.T, id string, through *testNode, random io.Reader) *testNo
 	dialects, ok := compat.Mount(map[string]string{"segment": "/segment"}, segment.Segment{})
 	require.True(t, ok)
 	log := node.NewRaftLog(raft)
-	srv := server.New(node.NewBackend(log, db, time.Now).Parts(), server.Options{Cluster: node.Peers{Membership: n.roster}, Keys: &auth.Keyring{}, Compat: dialects, Audit: &audit.Options{}, Notify: notify.Options{AllowPrivate: true}})
+	s := store.New(log, db, time.Now)
+	srv := server.New(s, server.Options{Maintenance: node.NewMaintenance(s), Cluster: node.Peers{Membership: n.roster}, Keys: &auth.Keyring{}, Compat: dialects, Audit: &audit.Options{}, Notify: notify.Options{AllowPrivate: true}})
 	raft.Peers().HandleRest(srv.Handle)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -63,7 +63,7 @@ func membersName(destination, cohort string) string { return destination + "/" +
 // updateCohort sends up to maxChanges changes. It returns true if there may be more.
 func (w *worker) updateCohort(ctx context.Context, name string, cohort *query.Cohort) (more bool, err error) {
 	document := membersName(w.name, name)
-	doc, _ := w.all.store.Document(membersDocument, document)
+	doc := w.all.members.Stored(document)
 	known, err := readMembers(doc.Value, cohort)
 	if err != nil {
 		return false, err
@@ -95,7 +95,7 @@ func (w *worker) updateCohort(ctx context.Context, name string, cohort *query.Co
 	clear(w.handled)
 	saving, cancel := context.WithTimeout(ctx, saveTimeout)
 	defer cancel()
-	_, err = w.all.store.PutDocument(saving, membersDocument, document, appendMembers(known))
+	_, err = w.all.members.Put(saving, document, new(appendMembers(known)))
 	return more, err
 }
 

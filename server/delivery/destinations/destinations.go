@@ -7,35 +7,96 @@
 package destinations
 
 import (
+	"bytes"
 	"context"
-	"log/slog"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
-	"sync"
+	"strconv"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 
+	"spoor/engine/event"
 	"spoor/engine/query"
 	"spoor/engine/value"
+	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
+	"spoor/server/core/audit"
+	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/httpd"
+	"spoor/server/core/platform"
+	"spoor/server/core/tasks"
 	"spoor/server/delivery/feed"
 	"spoor/server/delivery/kafka"
 	"spoor/server/delivery/webhook"
-	"spoor/server/ingestion/governance"
 )
 
-// Kinds of documents.
-const (
-	Document         = "destination"
-	stateDocument    = "destination_state"
-	failuresDocument = "destination_failures"
-	membersDocument  = "destination_members" // by destination and cohort
-)
+var spec = docstore.Spec[Destination]{
+	Kind: "destination", Noun: "destination", ErrorCode: "bad_destination",
+	Limits: docstore.Limits{Documents: maxDestinations, Bytes: docstore.MaxBytes, Versions: docstore.DefaultVersions},
+	References: func(d *Destination) []docstore.Ref {
+		return append(queries.ConditionRefs(d.Where), queries.CohortRefs(d.Cohorts...)...)
+	},
+	NoPersonalData: true, Rebuild: docstore.RebuildSecrets,
+	Withhold: func(_ string, d *Destination) (*Destination, string) {
+		d.URL, d.Secret, d.Paused = "", "", true
+		return d, "is paused until you enter its URL and secret again; it then continues where it was"
+	},
+}
+
+// stateSpec is for a rebuild, too: a position is a time of receipt, which the archive keeps.
+var stateSpec = docstore.Spec[state]{
+	Kind: "destination_state", Noun: "position of a destination", PartOf: spec.Kind, Limits: docstore.Limits{Documents: 10 * maxDestinations, Bytes: 4 << 10},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildAll,
+	Admit: func(_ *api.Request, _ []docstore.Document, s *state) error {
+		s.Position.Index, s.Sessions.Index = 0, 0 // of another log
+		return nil
+	},
+}
+
+var failuresSpec = docstore.Spec[[]Failure]{
+	Kind: "destination_failures", Noun: "list of refused events", PartOf: spec.Kind, Limits: docstore.Limits{Documents: maxDestinations, Bytes: docstore.MaxBytes},
+	NoReferences: true, Rebuild: docstore.RebuildAll,
+	Erase: eraseFailures,
+}
+
+// eraseFailures drops the failures of deleted events. A reason has the response of the other system, which can repeat any part of the
+// event, so it stays only if the event still has all that was sent.
+func eraseFailures(ctx context.Context, e *docstore.Erasure, _ string, list *[]Failure) error {
+	reader := query.New(e.DB, query.Limits{}, func() time.Time { return e.Now })
+	left := []Failure{}
+	for _, f := range *list {
+		err := feed.FindEvent(ctx, e.DB, reader, feed.EventRef{ID: f.EventID, Name: f.EventName, Time: f.Time}, func(row *event.Row) error {
+			if digest(row) != f.Digest {
+				f.Reason, f.Digest = "refused; the response was removed, because data of the event was deleted since", ""
+			}
+			left = append(left, f)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	*list = left
+	return nil
+}
+
+// digest changes when an event loses a property or an ID.
+func digest(e *event.Row) string {
+	sent := event.Row{ID: e.ID, UserID: e.UserID, AnonymousID: e.AnonymousID, Name: e.Name, Time: e.Time, Leaves: e.Leaves}
+	return strconv.FormatUint(xxhash.Sum64(event.AppendJSON(nil, &sent)), 16)
+}
+
+// membersSpec has the members of a cohort that a destination knows of, as the numbers that persons have on this server only.
+var membersSpec = docstore.Spec[[]byte]{
+	Kind: "destination_members", Noun: "set of cohort members", PartOf: spec.Kind, Limits: docstore.Limits{Documents: 10_000, Bytes: docstore.MaxBytes},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildNone,
+}
 
 const (
 	maxDestinations = 50
@@ -72,126 +133,62 @@ type Destination struct {
 
 func (d *Destination) filter() feed.Filter { return feed.Filter{Where: d.Where, Events: d.Events} }
 
-// Documents stores the destinations and their positions.
-type Documents interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
-}
-
-// Options configure Destinations.
-type Options struct {
-	Client *webhook.Client
-	Dial   kafka.Dial
-	// PersonKey returns what is the same for all events of a person, whatever IDs they have.
-	PersonKey func(userID, anonymousID []byte) []byte
-	Log       *slog.Logger
-	Now       func() time.Time
-	Leads     func() error // nil while this node decides on writes
-}
-
 // Destinations handles requests, and forwards events while this node leads.
 type Destinations struct {
-	Options
-	store Documents
-	feed  feed.Store
-	// changing is held while workers are started or stopped, and while documents change.
-	changing sync.Mutex
+	*platform.Env
+	client *webhook.Client
+	dial   kafka.Dial
+	feed   feed.Store
 
-	mu      sync.Mutex
-	workers map[string]*worker // by destination
-}
-
-// New returns the destinations of a store. Call Watch to let them work.
-func New(store Documents, events feed.Store, opts Options) *Destinations {
-	return &Destinations{Options: opts, store: store, feed: events, workers: map[string]*worker{}}
+	destinations *docstore.Collection[Destination]
+	states       *docstore.Collection[state]
+	failures     *docstore.Collection[[]Failure]
+	members      *docstore.Collection[[]byte]
+	workers      tasks.Workers[*worker]
 }
 
 const watchInterval = 500 * time.Millisecond
 
-// Watch forwards events until ctx ends.
-func (d *Destinations) Watch(ctx context.Context) {
-	api.Repeat(ctx, d.Log, watchInterval, func() { d.update(ctx) })
-	d.changing.Lock()
-	defer d.changing.Unlock()
-	d.stopAll()
+// Register adds the feature to a server. Unless private addresses are allowed, it connects to public ones only.
+func Register(env *platform.Env, events feed.Store, allowPrivate bool) {
+	d := &Destinations{
+		Env: env, client: webhook.NewClient(allowPrivate), dial: webhook.NewDialer(allowPrivate).DialContext, feed: events,
+		destinations: docstore.Open(env.Documents, &spec), states: docstore.Open(env.Documents, &stateSpec),
+		failures: docstore.Open(env.Documents, &failuresSpec), members: docstore.Open(env.Documents, &membersSpec),
+	}
+	env.Tasks.OnLeader(tasks.Job{Name: "start destinations", Every: watchInterval, Stop: d.workers.StopAll, Run: func(ctx context.Context) error {
+		d.workers.Keep(ctx, d.destinations.AllStored, d.newWorker)
+		return nil
+	}})
+	env.HTTP.AddMetrics(env.IfLeader(d.WriteMetrics))
+	// The leader sends to them, and knows how that goes.
+	env.HTTP.Add([]httpd.Route{
+		{Method: "GET", Path: "/api/destinations", Name: "destinations", Key: auth.Admin, Node: httpd.LeaderNode, JSON: d.List},
+		{Method: "POST", Path: "/api/destinations/*/test", Name: "destination_test", Key: auth.Admin, Node: httpd.LeaderNode, Audit: "destination.test", JSON: d.Test},
+		{Method: "POST", Path: "/api/destinations/*/replay", Name: "destination_replay", Key: auth.Admin, MaxBody: httpd.SmallBody, Node: httpd.LeaderNode, Audit: "destination.replay", JSON: d.Replay},
+		{Method: "GET", Path: "/api/destinations/*", Name: "destination", Key: auth.Admin, Node: httpd.LeaderNode, JSON: d.Get},
+		{Method: "PUT", Path: "/api/destinations/*", Name: "destination", Key: auth.Admin, MaxBody: httpd.SmallBody, Versioned: true, Audit: "destination.save", JSON: d.Put},
+		{Method: "DELETE", Path: "/api/destinations/*", Name: "destination", Key: auth.Admin, Versioned: true, Audit: "destination.delete", JSON: d.Delete},
+	})
 }
 
-// update starts and stops workers, so that there is one for each destination that is not paused.
-func (d *Destinations) update(ctx context.Context) {
-	d.changing.Lock()
-	defer d.changing.Unlock()
-	if d.Leads() != nil {
-		d.stopAll()
-		return
+// Titles returns the titles of all destinations.
+func Titles(documents *docstore.Store) (titles []string) {
+	for _, d := range docstore.Open(documents, &spec).All() {
+		titles = append(titles, d.Title)
 	}
-	documents := d.store.Documents(Document)
-	for name, w := range d.running() {
-		isCurrent := func(doc governance.Document) bool { return doc.Name == name && doc.Index == w.index }
-		if !slices.ContainsFunc(documents, isCurrent) {
-			d.stop(name)
-		}
-	}
-	running := d.running()
-	for _, doc := range documents {
-		if running[doc.Name] != nil {
-			continue
-		}
-		w, err := d.newWorker(doc)
-		if err != nil {
-			d.Log.Error("cannot start a destination", "destination", doc.Name, "error", err)
-			continue
-		}
-		if w == nil {
-			continue
-		}
-		var working context.Context
-		working, w.cancel = context.WithCancel(ctx)
-		go w.run(working)
-		d.mu.Lock()
-		d.workers[doc.Name] = w
-		d.mu.Unlock()
-	}
+	return titles
 }
 
-func (d *Destinations) running() map[string]*worker {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	running := map[string]*worker{}
-	for name, w := range d.workers {
-		running[name] = w
+// personKey returns what is the same for all events of a person, whatever IDs they have: the person's first ID.
+func (d *Destinations) personKey(userID, anonymousID []byte) []byte {
+	if _, firstID, isKnown := d.Store.DB.PersonOf(userID, anonymousID); isKnown {
+		return bytes.Clone(firstID)
 	}
-	return running
-}
-
-// stop ends a worker after it has saved its position. The caller holds changing.
-func (d *Destinations) stop(name string) {
-	w := d.running()[name]
-	if w == nil {
-		return
+	if len(anonymousID) > 0 {
+		return anonymousID
 	}
-	w.cancel()
-	<-w.done
-	d.mu.Lock()
-	delete(d.workers, name)
-	d.mu.Unlock()
-}
-
-func (d *Destinations) stopAll() {
-	running := d.running()
-	for _, w := range running {
-		w.cancel() // all at once
-	}
-	for name := range running {
-		d.stop(name)
-	}
-}
-
-func (d *Destinations) read(name string) (Destination, bool) {
-	var v Destination
-	doc, ok := d.store.Document(Document, name)
-	return v, ok && json.Unmarshal(doc.Value, &v) == nil
+	return userID
 }
 
 func invalid(format string, args ...any) error {
@@ -200,13 +197,13 @@ func invalid(format string, args ...any) error {
 
 // decode reads a destination from a request. The URL and the secret are kept if they are left out, because the API does
 // not show them.
-func (d *Destinations) decode(ctx context.Context, body []byte, name string) (*Destination, error) {
+func (d *Destinations) decode(body []byte, old *Destination) (*Destination, error) {
 	var v Destination
 	if err := json.Unmarshal(body, &v, json.RejectUnknownMembers(true)); err != nil {
 		return nil, invalid(`the body must be a destination, for example {"title":"CRM","type":"webhook","url":"https://crm.example/events",`+
 			`"events":["purchase"]}: %.200s`, err)
 	}
-	if old, ok := d.read(name); ok && old.Type == v.Type {
+	if old != nil && old.Type == v.Type {
 		if v.URL == "" {
 			v.URL = old.URL
 			if v.Secret == "" {
@@ -242,40 +239,31 @@ func (d *Destinations) decode(ctx context.Context, body []byte, name string) (*D
 	if len(v.Cohorts) > maxCohorts {
 		return nil, invalid("a destination can follow %d cohorts", maxCohorts)
 	}
-	for _, name := range v.Cohorts {
-		if _, err := d.feed.Cohort(ctx, name); err != nil {
-			return nil, err
-		}
-	}
 	_, err := d.feed.OpenFeed(v.filter())
 	return &v, err
 }
 
 // Put creates or replaces a destination. A new one gets the events from now on.
 func (d *Destinations) Put(c *api.Request) (any, error) {
-	d.changing.Lock()
-	defer d.changing.Unlock()
-	v, err := d.decode(c.Reading, c.Body, c.Name)
-	if err != nil {
-		return nil, err
-	}
-	if _, exists := d.store.Document(stateDocument, c.Name); !exists {
-		if len(d.store.Documents(Document)) >= maxDestinations {
-			return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are already %d destinations; delete some", maxDestinations)
+	v, err := d.destinations.Save(c, func(old *Destination) (*Destination, error) {
+		v, err := d.decode(c.Body, old)
+		if err != nil || old != nil && d.states.Has(c.Name) {
+			return v, err
 		}
+		// The position comes first: without one, a destination would get all events ever.
 		now, err := d.feed.LatestPosition()
-		if err != nil {
-			return nil, err
+		if err == nil {
+			_, err = d.states.Put(audit.Without(c.Context), c.Name, &state{Position: now, Writer: uuid.NewString()})
 		}
-		if _, err := d.put(c.Context, stateDocument, c.Name, state{Position: now, Writer: uuid.NewString()}); err != nil {
-			return nil, err
+		return v, err
+	})
+	if err != nil {
+		if !d.destinations.Has(c.Name) && !errors.Is(err, api.ErrUnknown) {
+			_ = d.states.Delete(audit.Without(c.Context), c.Name) // one that stays is replaced by the next attempt
 		}
-	}
-	if c.Index, err = d.put(c.Context, Document, c.Name, v); err != nil {
 		return nil, err
 	}
-	doc, _ := d.store.Document(Document, c.Name)
-	s := d.status(doc)
+	s := d.status(c.Name, c.Index, v)
 	stored := v.filter()
 	stored.Events = slices.DeleteFunc(slices.Clone(v.Events), func(name string) bool {
 		return name == cohortEntered || name == cohortLeft || name == sessionEnded
@@ -286,47 +274,19 @@ func (d *Destinations) Put(c *api.Request) (any, error) {
 	return s, nil
 }
 
-func (d *Destinations) put(ctx context.Context, kind, name string, v any) (index uint64, err error) {
-	value, err := json.Marshal(v, jsontext.AllowInvalidUTF8(true)) // the answer of a destination can be anything
-	if err != nil {
-		return 0, err
-	}
-	return d.store.PutDocument(ctx, kind, name, value)
-}
-
-// Delete deletes a destination with its position.
+// Delete deletes a destination with its position. Nothing is sent to it afterwards.
 func (d *Destinations) Delete(c *api.Request) (any, error) {
-	d.changing.Lock()
-	defer d.changing.Unlock()
-	err := c.Delete(d.store, Document, unknown(c.Name))
-	if err != nil {
-		return nil, err
-	}
-	d.stop(c.Name)
-	for _, kind := range []string{stateDocument, failuresDocument, membersDocument} {
-		for _, doc := range d.store.Documents(kind) {
-			if doc.Name != c.Name && !(kind == membersDocument && strings.HasPrefix(doc.Name, membersName(c.Name, ""))) {
-				continue
-			}
-			if _, c.Index, err = d.store.DeleteDocument(c.Context, kind, doc.Name); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return map[string]bool{"deleted": true}, nil
-}
-
-func unknown(name string) error {
-	return api.Fail(http.StatusNotFound, "not_found", "unknown destination %.100q; GET /api/destinations lists them", name)
+	defer d.workers.Pause(c.Name)()
+	return d.destinations.HandleDelete(c)
 }
 
 // Test sends an event that is not stored, and returns when it has arrived.
 func (d *Destinations) Test(c *api.Request) (any, error) {
-	v, ok := d.read(c.Name)
-	if !ok {
-		return nil, unknown(c.Name)
+	v, err := d.destinations.Get(c.Name)
+	if err != nil {
+		return nil, err
 	}
-	if err := d.test(c.Reading, &v, testEvent(c.Now)); err != nil {
+	if err := d.test(c.Reading, v, testEvent(c.Now)); err != nil {
 		return nil, api.Fail(http.StatusBadGateway, "not_delivered", "the test event did not arrive: %.500s", webhook.Explain(err))
 	}
 	return map[string]bool{"delivered": true}, nil
@@ -346,21 +306,19 @@ func (d *Destinations) Replay(c *api.Request) (any, error) {
 		return nil, api.Fail(http.StatusBadRequest, "bad_replay",
 			`the body must be {"since":"2026-05-01T00:00:00Z"}, or {"failed":true} for the events that were refused`)
 	}
-	d.changing.Lock()
-	defer d.changing.Unlock()
-	v, ok := d.read(c.Name)
-	if !ok {
-		return nil, unknown(c.Name)
+	defer d.workers.Pause(c.Name)()
+	v, err := d.destinations.Get(c.Name)
+	if err != nil {
+		return nil, err
 	}
-	d.stop(c.Name) // Watch starts it again
 	if r.Failed {
-		return d.resend(c, &v)
+		return d.resend(c, v)
 	}
-	s := d.state(c.Name)
+	s := d.states.Value(c.Name)
 	s.Position = query.Position{Received: max(min(since.UnixMicro(), c.Now.UnixMicro())-1, 0)}
 	s.Sessions = s.Position
 	s.Generation++
-	if c.Index, err = d.put(c.Context, stateDocument, c.Name, s); err != nil {
+	if c.Index, err = d.states.Put(c.Context, c.Name, &s); err != nil {
 		return nil, err
 	}
 	return map[string]string{"since": since.UTC().Format(time.RFC3339)}, nil
@@ -393,10 +351,9 @@ type Status struct {
 	Warnings []string `json:"warnings,omitzero"`
 }
 
-func (d *Destinations) status(doc governance.Document) Status {
-	v, _ := d.read(doc.Name)
+func (d *Destinations) status(name string, version uint64, v *Destination) Status {
 	s := Status{
-		Name: doc.Name, Index: doc.Index, Title: v.Title, Type: v.Type, Where: v.Where, Events: v.Events, Cohorts: v.Cohorts,
+		Name: name, Index: version, Title: v.Title, Type: v.Type, Where: v.Where, Events: v.Events, Cohorts: v.Cohorts,
 		Sessions: v.Sessions, Paused: v.Paused,
 	}
 	if u, err := url.Parse(v.URL); err == nil {
@@ -405,8 +362,8 @@ func (d *Destinations) status(doc governance.Document) Status {
 	if to, err := kafka.ParseAddress(v.URL); err == nil {
 		s.Host = to.Brokers[0] + "/" + to.Topic
 	}
-	stored := d.state(doc.Name)
-	if w := d.running()[doc.Name]; w != nil {
+	stored := d.states.Value(name)
+	if w, isRunning := d.workers.Get(name); isRunning {
 		stored = w.report(&s)
 	}
 	s.Delivered = stored.Delivered
@@ -418,20 +375,23 @@ func (d *Destinations) status(doc governance.Document) Status {
 // List returns all destinations, sorted by name.
 func (d *Destinations) List(*api.Request) (any, error) {
 	list := []Status{}
-	for _, doc := range d.store.Documents(Document) {
-		list = append(list, d.status(doc))
+	for _, e := range d.destinations.Entries() {
+		list = append(list, d.status(e.Name, e.Version, e.Value))
 	}
 	return map[string][]Status{"destinations": list}, nil
 }
 
 // Get returns a destination with the events that it has refused.
 func (d *Destinations) Get(c *api.Request) (any, error) {
-	doc, ok := d.store.Document(Document, c.Name)
-	if !ok {
-		return nil, unknown(c.Name)
+	v, err := d.destinations.Read(c)
+	if err != nil {
+		return nil, err
 	}
-	s := d.status(doc)
-	s.Failures = d.failures(c.Name)
+	s := d.status(c.Name, *c.Version, v)
+	s.Failures = d.failures.Value(c.Name)
+	for i := range s.Failures {
+		s.Failures[i].Digest = ""
+	}
 	slices.Reverse(s.Failures)
 	return s, nil
 }

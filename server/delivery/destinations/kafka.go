@@ -32,7 +32,7 @@ func (w *worker) openWriter(ctx context.Context) error {
 	if w.state.Writer == "" {
 		w.note(func() { w.state.Writer = uuid.NewString() })
 	}
-	writer, err := kafka.NewWriter(ctx, to, w.to.Secret, "spoor-"+w.state.Writer, w.all.Dial)
+	writer, err := kafka.NewWriter(ctx, to, w.to.Secret, "spoor-"+w.state.Writer, w.all.dial)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (d *Destinations) records(events []*event.Row, values []byte) ([]kafka.Reco
 	for i, e := range events {
 		key := keys[string(e.Person)]
 		if key == nil || len(e.Person) == 0 {
-			key = d.PersonKey(e.UserID, e.AnonymousID)
+			key = d.personKey(e.UserID, e.AnonymousID)
 			keys[string(e.Person)] = key
 		}
 		from := len(values)
@@ -165,7 +165,7 @@ func (d *Destinations) test(ctx context.Context, to *Destination, events []*even
 	if err != nil {
 		return err
 	}
-	writer, err := kafka.NewWriter(ctx, address, to.Secret, "spoor-test-"+uuid.NewString(), d.Dial)
+	writer, err := kafka.NewWriter(ctx, address, to.Secret, "spoor-test-"+uuid.NewString(), d.dial)
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (d *Destinations) post(ctx context.Context, to *Destination, events []*even
 			return err
 		}
 		header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(to.Secret+":")))
-		return d.Client.Post(ctx, segmentURL(to.URL), header, body)
+		return d.client.Post(ctx, segmentURL(to.URL), header, body)
 	}
 	body := []byte(`{"events":[`)
 	for i, e := range events {
@@ -59,7 +59,7 @@ func (d *Destinations) post(ctx context.Context, to *Destination, events []*even
 	if err := webhook.Sign(header, to.Secret, "msg_"+hex.EncodeToString(digest[:16]), time.Now(), body); err != nil {
 		return err
 	}
-	return d.Client.Post(ctx, to.URL, header, body)
+	return d.client.Post(ctx, to.URL, header, body)
 }
 
 // segmentURL adds the path of the API to the address of a server.

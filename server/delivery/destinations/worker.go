@@ -6,20 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/engine/event"
 	"spoor/engine/query"
 	"spoor/server/core/api"
+	"spoor/server/core/tasks"
 	"spoor/server/delivery/feed"
 	"spoor/server/delivery/kafka"
 	"spoor/server/delivery/webhook"
-	"spoor/server/ingestion/governance"
 )
 
 const (
@@ -60,33 +57,17 @@ type Failure struct {
 	Time      time.Time `json:"timestamp"`
 	At        time.Time `json:"refusedAt"`
 	Reason    string    `json:"reason"`
-}
-
-func (d *Destinations) state(name string) (s state) {
-	if doc, ok := d.store.Document(stateDocument, name); ok {
-		_ = json.Unmarshal(doc.Value, &s)
-	}
-	return s
-}
-
-func (d *Destinations) failures(name string) (list []Failure) {
-	if doc, ok := d.store.Document(failuresDocument, name); ok {
-		_ = json.Unmarshal(doc.Value, &list)
-	}
-	return list
+	Digest    string    `json:"digest,omitempty"` // of the event, for eraseFailures; not part of the API
 }
 
 // worker sends events to one destination.
 type worker struct {
 	all    *Destinations
 	name   string
-	index  uint64 // version of the destination
 	to     Destination
 	reader feed.Reader
 	writer *kafka.Writer // nil until it is needed, and after an error
 	values []byte        // memory for its next records
-	cancel context.CancelFunc
-	done   chan struct{}
 
 	handled    map[string]bool // events after the position that were delivered or refused, by eventId
 	cohortsAt  time.Time       // of the last complete update
@@ -104,14 +85,15 @@ type worker struct {
 	cohortErr error
 }
 
-// newWorker returns nil if the destination is paused.
-func (d *Destinations) newWorker(doc governance.Document) (*worker, error) {
-	w := &worker{all: d, name: doc.Name, index: doc.Index, done: make(chan struct{}), handled: map[string]bool{}}
-	if err := json.Unmarshal(doc.Value, &w.to); err != nil || w.to.Paused {
-		return nil, err
+// newWorker returns false if the destination is paused, or if a rebuild has not restored its position yet.
+func (d *Destinations) newWorker(name string) (*worker, bool) {
+	to := d.destinations.Find(name)
+	if to == nil || to.Paused || !d.states.Has(name) {
+		return nil, false
 	}
+	w := &worker{all: d, name: name, to: *to, handled: map[string]bool{}}
 	w.reader, w.err = d.feed.OpenFeed(w.to.filter())
-	w.state = d.state(doc.Name)
+	w.state = d.states.Value(name)
 	switch {
 	case !w.to.Sessions:
 		w.state.Sessions = query.Position{}
@@ -119,7 +101,7 @@ func (d *Destinations) newWorker(doc governance.Document) (*worker, error) {
 		w.state.Sessions = query.Position{Received: w.state.Position.Received}
 	}
 	w.saved = w.state
-	return w, nil
+	return w, true
 }
 
 // report adds what only the leader knows.
@@ -141,31 +123,33 @@ func (w *worker) note(change func()) {
 	change()
 }
 
-// run sends events until ctx ends.
-func (w *worker) run(ctx context.Context) {
-	defer close(w.done)
+// Run sends events until ctx ends.
+func (w *worker) Run(ctx context.Context) {
 	defer w.closeWriter()
 	defer func() {
-		if w.all.Leads() == nil {
+		if w.all.Store.Leads() {
 			w.save(context.WithoutCancel(ctx), true)
 		}
 	}()
 	if w.reader == nil { // the filter of an earlier version; it can be replaced
 		<-ctx.Done()
 	}
-	pause := firstPause
+	pauses := tasks.Backoff(firstPause, maxPause)
 	for ctx.Err() == nil {
 		before := len(w.handled)
-		page, err := w.next(ctx)
+		var page *query.FeedPage
+		err := tasks.Try(w.all.Log, func() (err error) {
+			page, err = w.next(ctx)
+			return err
+		})
 		if err != nil {
 			if len(w.handled) > before {
-				pause = firstPause
+				pauses.Reset()
 			}
-			w.postpone(ctx, err, pause)
-			pause = min(2*pause, maxPause)
+			w.postpone(ctx, err, tasks.PauseAfter(err, pauses))
 			continue // with events from the store, because some may be deleted meanwhile
 		}
-		pause = firstPause
+		pauses.Reset()
 		clear(w.handled)
 		w.note(func() {
 			w.state.Position = page.Next
@@ -175,14 +159,13 @@ func (w *worker) run(ctx context.Context) {
 		})
 		w.save(ctx, false)
 		if !page.More {
-			api.Sleep(ctx, readInterval)
+			tasks.Sleep(ctx, readInterval)
 		}
 	}
 }
 
 // next sends the next page of events, after changes of cohorts and ended sessions.
 func (w *worker) next(ctx context.Context) (page *query.FeedPage, err error) {
-	defer api.Recover(w.all.Log, &err)
 	if err := w.openWriter(ctx); err != nil {
 		return nil, err
 	}
@@ -214,10 +197,7 @@ func (w *worker) postpone(ctx context.Context, err error, pause time.Duration) {
 		w.err = err
 	})
 	w.save(ctx, false)
-	if refusal := (*webhook.Refusal)(nil); errors.As(err, &refusal) {
-		pause = min(max(pause, refusal.RetryAfter), maxPause)
-	}
-	api.Sleep(ctx, pause/2+rand.N(pause/2))
+	tasks.Sleep(ctx, pause)
 }
 
 // deliver sends the events of a page that are not handled yet, in requests of a limited size.
@@ -272,7 +252,7 @@ func (d *Destinations) failureOf(e *event.Row, err error) Failure {
 	reason := webhook.Explain(err)
 	return Failure{
 		EventID: string(e.ID), EventName: string(e.Name), Time: time.UnixMicro(e.Time).UTC(), At: d.Now().UTC(),
-		Reason: reason[:min(len(reason), maxReason)],
+		Reason: reason[:min(len(reason), maxReason)], Digest: digest(e),
 	}
 }
 
@@ -289,7 +269,10 @@ func (w *worker) save(ctx context.Context, now bool) {
 	defer cancel()
 	err := w.saveFailures(ctx)
 	if err == nil {
-		_, err = w.all.put(ctx, stateDocument, w.name, w.state)
+		err = w.all.states.Update(ctx, w.name, func(s *state) error {
+			*s = w.state
+			return nil
+		})
 	}
 	if err != nil {
 		w.all.Log.Warn("cannot store the position of a destination; retrying", "destination", w.name, "error", err)
@@ -302,23 +285,24 @@ func (w *worker) saveFailures(ctx context.Context) error {
 	if len(w.newlyLost) == 0 {
 		return nil
 	}
-	list := w.all.failures(w.name)
-	for _, f := range w.newlyLost {
-		list = slices.DeleteFunc(list, func(old Failure) bool { return old.EventID == f.EventID })
-		list = append(list, f)
+	err := w.all.failures.Update(ctx, w.name, func(list *[]Failure) error {
+		for _, f := range w.newlyLost {
+			*list = append(slices.DeleteFunc(*list, func(old Failure) bool { return old.EventID == f.EventID }), f)
+		}
+		*list = (*list)[max(0, len(*list)-maxFailures):]
+		return nil
+	})
+	if err == nil {
+		w.newlyLost = nil
 	}
-	if _, err := w.all.put(ctx, failuresDocument, w.name, list[max(0, len(list)-maxFailures):]); err != nil {
-		return err
-	}
-	w.newlyLost = nil
-	return nil
+	return err
 }
 
-// resend sends the listed failures again, as far as they are still stored. The caller holds changing.
+// resend sends the listed failures again, as far as they are still stored. The caller has paused the worker.
 func (d *Destinations) resend(c *api.Request, to *Destination) (any, error) {
 	delivered := 0
 	left := []Failure{}
-	list := d.failures(c.Name)
+	list := d.failures.Value(c.Name)
 	for i, f := range list {
 		isFound := false
 		err := d.feed.FindEvent(c.Reading, feed.EventRef{ID: f.EventID, Name: f.EventName, Time: f.Time}, func(e *event.Row) error {
@@ -345,12 +329,12 @@ func (d *Destinations) resend(c *api.Request, to *Destination) (any, error) {
 		}
 	}
 	var err error
-	if c.Index, err = d.put(c.Context, failuresDocument, c.Name, left); err != nil {
+	if c.Index, err = d.failures.Put(c.Context, c.Name, &left); err != nil {
 		return nil, err
 	}
-	s := d.state(c.Name)
+	s := d.states.Value(c.Name)
 	s.Delivered += int64(delivered)
-	if c.Index, err = d.put(c.Context, stateDocument, c.Name, s); err != nil {
+	if c.Index, err = d.states.Put(c.Context, c.Name, &s); err != nil {
 		return nil, err
 	}
 	return map[string]int{"delivered": delivered, "failed": len(left)}, nil
@@ -358,11 +342,8 @@ func (d *Destinations) resend(c *api.Request, to *Destination) (any, error) {
 
 // WriteMetrics writes the progress of each destination in Prometheus's format. Only the leader knows it.
 func (d *Destinations) WriteMetrics(out io.Writer) {
-	if d.Leads() != nil {
-		return
-	}
-	for _, doc := range d.store.Documents(Document) {
-		s := d.status(doc)
+	for _, doc := range d.destinations.Entries() {
+		s := d.status(doc.Name, doc.Version, doc.Value)
 		label := api.EscapeLabel(doc.Name)
 		_, _ = fmt.Fprintf(out, "spoor_destination_lag_seconds{destination=\"%s\"} %g\n", label, s.LagSeconds)
 		_, _ = fmt.Fprintf(out, "spoor_destination_delivered_total{destination=\"%s\"} %d\n", label, s.Delivered)

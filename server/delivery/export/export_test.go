@@ -3,8 +3,6 @@ package export_test
 import (
 	"encoding/csv"
 	"encoding/json"
-	"errors"
-	"io"
 	"strings"
 	"testing"
 
@@ -78,44 +76,4 @@ func first(s string) string {
 		return "none"
 	}
 	return s[:1]
-}
-
-func TestAStreamTellsAnErrorBeforeItsFirstPieceAndIsCutOffByALaterOne(t *testing.T) {
-	broken := errors.New("broken")
-	early := export.NewStream(export.NDJSON{}, func() error { return nil })
-	go early.Run(func(yield func([]byte) error) error {
-		if err := yield([]byte("{}")); err != nil {
-			return err
-		}
-		return broken
-	})
-	require.ErrorIs(t, early.Started(), broken)
-
-	late := export.NewStream(export.NDJSON{}, func() error { return nil })
-	go late.Run(func(yield func([]byte) error) error {
-		for range 20_000 {
-			if err := yield([]byte("{}")); err != nil {
-				return err
-			}
-		}
-		return broken
-	})
-	require.NoError(t, late.Started())
-	got, err := io.ReadAll(late)
-	require.ErrorIs(t, err, broken)
-	require.NotEmpty(t, got)
-
-	left := export.NewStream(export.NDJSON{}, func() error { return nil })
-	ended := make(chan error, 1)
-	go left.Run(func(yield func([]byte) error) error {
-		for {
-			if err := yield([]byte("{}")); err != nil {
-				ended <- err
-				return err
-			}
-		}
-	})
-	require.NoError(t, left.Started())
-	require.NoError(t, left.Close())
-	require.ErrorIs(t, <-ended, io.ErrClosedPipe)
 }

@@ -141,6 +141,9 @@ func (r *Refusal) Error() string {
 	return fmt.Sprintf("%s answered with status %d (%s)", r.Host, r.Status, http.StatusText(r.Status))
 }
 
+// RetryIn returns how long the receiver wants to be left alone.
+func (r *Refusal) RetryIn() time.Duration { return r.RetryAfter }
+
 // IsFinal reports whether the same body will never be accepted. Other refusals, such as those of a wrong key or path, can be
 // corrected.
 func (r *Refusal) IsFinal() bool {

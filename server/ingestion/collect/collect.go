@@ -18,11 +18,11 @@ import (
 	"sync"
 	"time"
 
-	"spoor/engine/deadletter"
 	"spoor/internal/sockets"
 	"spoor/internal/vfs"
 	"spoor/server"
 	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
 	"spoor/server/core/https"
 	"spoor/server/delivery/kafka"
 )
@@ -120,11 +120,11 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	}
 	defer func() { err = errors.Join(err, kept.close()) }()
 	out := newDelivery(to, cfg.KafkaPassword, (&net.Dialer{}).DialContext, kept, cfg.Logger)
-	back := &backend{settings: known, delivery: out, letters: deadletter.New()}
-	defer back.letters.Close()
 	cfg.HTTP.Logger = cfg.Logger
 	cfg.HTTP.Gauges = out.gauges()
-	srv := server.NewCollector(back.parts(), cfg.HTTP, known.pass)
+	srv := server.NewCollector(server.Collector{
+		Log: &backend{delivery: out}, Settings: docstore.New(known, refuseChange), Ready: known.ready, Elsewhere: known.pass,
+	}, cfg.HTTP)
 
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var running sync.WaitGroup

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"spoor/server"
 	"spoor/server/core/api"
+	"spoor/server/core/tasks"
 	"spoor/server/delivery/kafka"
 	"spoor/server/ingestion/collect/records"
 )
@@ -90,7 +90,7 @@ func checkSizes(list []byte) error {
 		return err
 	}
 	if largest > limit {
-		return fmt.Errorf("%w: a record has %d bytes, and Kafka takes %d", server.ErrTooLarge, largest, limit)
+		return fmt.Errorf("%w: a record has %d bytes, and Kafka takes %d", api.ErrTooLarge, largest, limit)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (d *delivery) run(ctx context.Context) {
 			return
 		case <-d.away:
 		}
-		for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+		for pauses := tasks.Backoff(firstPause, maxPause); ctx.Err() == nil; {
 			err := d.empty(ctx)
 			if ctx.Err() != nil {
 				return
@@ -148,7 +148,7 @@ func (d *delivery) run(ctx context.Context) {
 			if err == nil {
 				break
 			}
-			api.Sleep(ctx, pause)
+			tasks.Sleep(ctx, pauses.NextBackOff())
 		}
 	}
 }

@@ -18,9 +18,11 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"spoor/internal/vfs"
-	"spoor/server"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/tasks"
+	"spoor/server/ingestion/intake"
 )
 
 const (
@@ -51,8 +53,8 @@ type settings struct {
 
 // documents are the documents of one state of the server.
 type documents struct {
-	byKind map[string][]server.Document // sorted by name
-	index  uint64                       // grows with every state
+	byKind map[string][]docstore.Document // sorted by name
+	index  uint64                         // grows with every state
 }
 
 func newSettings(cfg *Config, fsys vfs.FS) (*settings, error) {
@@ -79,22 +81,23 @@ func newSettings(cfg *Config, fsys vfs.FS) (*settings, error) {
 
 // use applies settings as the server has sent them.
 func (s *settings) use(text []byte, tag string) error {
-	var all server.CollectorSettings
+	var all intake.CollectorSettings
 	if err := json.Unmarshal(text, &all); err != nil {
 		return fmt.Errorf("the settings are not valid: %w", err)
 	}
-	if all.Version != server.CollectorSettingsVersion {
-		return fmt.Errorf("the settings have version %d, and this collector knows version %d; use the same release of Spoor", all.Version, server.CollectorSettingsVersion)
+	if all.Version != intake.CollectorSettingsVersion {
+		return fmt.Errorf("the settings have version %d, and this collector knows version %d; use the same release of Spoor", all.Version, intake.CollectorSettingsVersion)
 	}
 	if !all.Open {
 		s.keys.Require()
 	}
-	next := &documents{byKind: map[string][]server.Document{}, index: s.DocumentsIndex() + 1}
+	next := &documents{byKind: map[string][]docstore.Document{}, index: s.DocumentsIndex() + 1}
 	for _, d := range all.Documents {
-		next.byKind[d.Kind] = append(next.byKind[d.Kind], server.Document{Name: d.Name, Value: d.Value, Index: d.Index})
+		d.Index = max(d.Index, 1) // salts come without one, and 0 means that there is no document
+		next.byKind[d.Kind] = append(next.byKind[d.Kind], d)
 	}
 	for _, list := range next.byKind {
-		slices.SortFunc(list, func(a, b server.Document) int { return strings.Compare(a.Name, b.Name) })
+		slices.SortFunc(list, func(a, b docstore.Document) int { return strings.Compare(a.Name, b.Name) })
 	}
 	s.tag = tag
 	s.current.Store(next)
@@ -120,12 +123,12 @@ func (s *settings) watch(ctx context.Context) {
 		case isNews:
 			s.log.Warn("cannot get the settings of the server; refusing events until then", "server", s.url, "error", err)
 		}
-		api.Sleep(ctx, settingsInterval)
+		tasks.Sleep(ctx, settingsInterval)
 	}
 }
 
 func (s *settings) update(ctx context.Context) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url+server.CollectorSettingsPath, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url+intake.CollectorSettingsPath, nil)
 	if err != nil {
 		return err
 	}
@@ -168,40 +171,28 @@ func (s *settings) ready() error {
 // errReadOnly: only the server can change settings.
 var errReadOnly = api.Fail(http.StatusServiceUnavailable, "not_ready", "the collector needs newer settings from the server; send the request again")
 
-// PutDocument implements server.Documents.
-func (s *settings) PutDocument(context.Context, string, string, []byte) (uint64, error) {
-	return 0, errReadOnly
-}
+// refuseChange implements docstore.Commit.
+func refuseChange(context.Context, docstore.Change) (uint64, error) { return 0, errReadOnly }
 
-// PutDocumentIf implements server.Documents.
-func (s *settings) PutDocumentIf(context.Context, string, string, uint64, []byte) (uint64, error) {
-	return 0, errReadOnly
-}
-
-// DeleteDocument implements server.Documents.
-func (s *settings) DeleteDocument(context.Context, string, string) (bool, uint64, error) {
-	return false, 0, errReadOnly
-}
-
-// Document implements server.Documents.
-func (s *settings) Document(kind, name string) (server.Document, bool) {
+// Document implements docstore.Reader.
+func (s *settings) Document(kind, name string) (docstore.Document, bool) {
 	list := s.Documents(kind)
-	i, found := slices.BinarySearchFunc(list, name, func(d server.Document, name string) int { return strings.Compare(d.Name, name) })
+	i, found := slices.BinarySearchFunc(list, name, func(d docstore.Document, name string) int { return strings.Compare(d.Name, name) })
 	if !found {
-		return server.Document{}, false
+		return docstore.Document{}, false
 	}
 	return list[i], true
 }
 
-// Documents implements server.Documents.
-func (s *settings) Documents(kind string) []server.Document {
+// Documents implements docstore.Reader.
+func (s *settings) Documents(kind string) []docstore.Document {
 	if now := s.current.Load(); now != nil {
 		return now.byKind[kind]
 	}
 	return nil
 }
 
-// DocumentsIndex implements server.Documents.
+// DocumentsIndex implements docstore.Reader.
 func (s *settings) DocumentsIndex() uint64 {
 	if now := s.current.Load(); now != nil {
 		return now.index

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
+	"spoor/server/core/api"
 	"spoor/server/core/auth"
 )
 
@@ -37,11 +38,11 @@ func TestWhatTheServerRefusesIsToldInAWayThatClientsActOnRightly(t *testing.T) {
 			err  error
 			want int
 		}{
-			{server.ErrOverloaded, 503},
-			{server.ErrNotLeader, 503},
-			{server.ErrUnknown, 503},
-			{server.ErrDiskFull, 503},
-			{server.ErrTooLarge, map[string]int{"snowplow": 400}[d.name]},
+			{api.ErrOverloaded, 503},
+			{api.ErrNotLeader, 503},
+			{api.ErrUnknown, 503},
+			{api.ErrDiskFull, 503},
+			{api.ErrTooLarge, map[string]int{"snowplow": 400}[d.name]},
 		} {
 			if c.want == 0 {
 				c.want = 413
@@ -76,7 +77,7 @@ func TestWhatTheServerRefusesIsToldInAWayThatClientsActOnRightly(t *testing.T) {
 
 func TestAnOverloadThatPassesIsWaitedFor(t *testing.T) {
 	n := start(t, server.Options{}, nil)
-	n.log.refusal = server.ErrOverloaded
+	n.log.refusal = api.ErrOverloaded
 	for _, d := range one {
 		n.log.refuse.Store(3)
 		n.log.notReady.Store(3)
@@ -220,7 +221,7 @@ func TestAnEventIsDurableBeforeAnyDialectAnswers(t *testing.T) {
 
 func TestAHalfStoredBatchIsNotTriedAgainByTheServer(t *testing.T) {
 	n := start(t, server.Options{}, nil)
-	n.log.refusal = server.ErrOverloaded
+	n.log.refusal = api.ErrOverloaded
 	n.log.allow.Store(1)
 	n.log.refuse.Store(1)
 	var body strings.Builder

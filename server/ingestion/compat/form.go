@@ -5,7 +5,7 @@ import (
 	"encoding/base64"
 
 	"spoor/engine/event"
-	"spoor/server/ingestion/ingest"
+	"spoor/server/core/httpd/decompress"
 )
 
 // Form returns the JSON of a request in any of the formats that clients of PostHog and Mixpanel
@@ -30,7 +30,7 @@ func (x *Exchange) Form() (data []byte, free func(), err error) {
 	if !jsonOf(data) {
 		data, err = fromBase64(data)
 	}
-	if err == nil && ingest.DetectEncoding(data) != ingest.Identity {
+	if err == nil && decompress.DetectEncoding(data) != decompress.Identity {
 		var also func()
 		outer := free
 		if data, also, err = x.Host.Inflate(data); err == nil {

@@ -21,6 +21,7 @@ import (
 	"spoor/engine"
 	"spoor/internal/vfs"
 	"spoor/server"
+	"spoor/server/core/store"
 	"spoor/server/ingestion/compat"
 	"spoor/server/ingestion/compat/amplitude"
 	"spoor/server/ingestion/compat/mixpanel"
@@ -74,7 +75,7 @@ func (l *memLog) Ready() error {
 	return nil
 }
 
-func (l *memLog) Cluster() server.ClusterStatus { return server.ClusterStatus{} }
+func (l *memLog) Cluster() store.ClusterStatus { return store.ClusterStatus{} }
 
 func (l *memLog) Checkpoint(ctx context.Context) error {
 	_, err := l.db.Checkpoint(ctx)
@@ -107,7 +108,9 @@ func start(t testing.TB, opts server.Options, prefixes map[string]string) *testS
 		opts.Now = now
 	}
 	n := &testServer{t: t, log: &memLog{db: db}, seen: map[string]bool{}}
-	srv := server.New(node.NewBackend(n.log, db, now).Parts(), opts)
+	s := store.New(n.log, db, now)
+	opts.Maintenance = node.NewMaintenance(s)
+	srv := server.New(s, opts)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	n.addr = ln.Addr().String()

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/server"
+	"spoor/server/core/api"
 )
 
 // TestWhoIsWhoInABodyComesOutAsIfItsMessagesHadComeOneByOne holds random bodies against
@@ -70,7 +71,7 @@ func TestWhoIsWhoInABodyComesOutAsIfItsMessagesHadComeOneByOne(t *testing.T) {
 // sent again, each event counts once and the calls are stored.
 func TestABodyWhoseCallsWereNotStoredIsStoredWholeWhenItComesAgain(t *testing.T) {
 	n := start(t, server.Options{WaitTimeout: 1}, nil)
-	n.log.refusal = server.ErrOverloaded
+	n.log.refusal = api.ErrOverloaded
 	n.log.allow.Store(1)
 	n.log.refuse.Store(1)
 	const body = `{"batch":[{"type":"identify","userId":"u","traits":{"a":1}},{"type":"track","event":"x","userId":"u","messageId":"m"}]}`

@@ -1,28 +1,29 @@
 package governance
 
 import (
+	"cmp"
+	"context"
 	"crypto/rand"
 	"fmt"
 	"net/http"
 	"strconv"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"spoor/engine/event"
 	"spoor/engine/schema"
 	"spoor/server/core/api"
+	"spoor/server/core/docstore"
 	"spoor/server/delivery/export"
 	"spoor/server/ingestion/governance/redact"
 )
 
-const maxQuoted = 100 // of input in a message, in bytes
-
-func quoted(s string) string { return s[:min(len(s), maxQuoted)] }
-
 // GetPolicy returns the current policy.
-func (p *Pipeline) GetPolicy(*api.Request) (any, error) { return p.current().policy, nil }
+func (p *Pipeline) GetPolicy(c *api.Request) (any, error) {
+	c.Version = new(p.policies.Version(policyName)) // first: a tag that is too old does no harm
+	return p.current().policy, nil
+}
 
 // PutPolicy replaces the policy. Omitted settings get their default.
 func (p *Pipeline) PutPolicy(c *api.Request) (any, error) {
@@ -30,29 +31,14 @@ func (p *Pipeline) PutPolicy(c *api.Request) (any, error) {
 	if err != nil {
 		return nil, api.Fail(http.StatusBadRequest, "bad_policy", "%v", err)
 	}
-	value, err := json.Marshal(policy)
-	if err != nil {
-		return nil, err
-	}
-	p.change.Lock()
-	defer p.change.Unlock()
-	if err := p.secret(c); err != nil {
-		return nil, err
-	}
-	c.Index, err = p.store.PutDocument(c.Context, policyKind, policyName, value)
-	return policy, err
+	c.Name = policyName
+	return p.policies.Save(c, func(*Policy) (*Policy, error) { return &policy, p.createSecret(c.Context) })
 }
 
-// secret creates the key of keyed hashes, once for each store. The caller holds change.
-func (p *Pipeline) secret(c *api.Request) error {
-	if _, ok := p.store.Document(secretKind, secretName); ok {
-		return nil
-	}
-	key := make([]byte, 32)
-	if _, err := rand.Read(key); err != nil {
-		return err
-	}
-	_, err := p.store.PutDocument(c.Context, secretKind, secretName, key)
+// createSecret creates the key of keyed hashes, once for each store.
+func (p *Pipeline) createSecret(ctx context.Context) error {
+	const secretBytes = 32
+	_, err := p.secrets.GetOrCreate(ctx, secretName, docstore.Random(rand.Reader, secretBytes))
 	return err
 }
 
@@ -82,12 +68,8 @@ func (p *Pipeline) entry(name string, r *schema.Record) schemaEntry {
 // ListSchemas returns all events with a schema.
 func (p *Pipeline) ListSchemas(*api.Request) (any, error) {
 	list := []schemaEntry{}
-	for _, d := range p.store.Documents(schema.Kind) {
-		r, err := schema.ReadRecord(d.Value)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, p.entry(d.Name, r))
+	for _, d := range p.schemas.Entries() {
+		list = append(list, p.entry(d.Name, d.Value))
 	}
 	return map[string]any{
 		"schemas": list, "unknownEvents": p.current().policy.UnknownEvents,
@@ -95,18 +77,9 @@ func (p *Pipeline) ListSchemas(*api.Request) (any, error) {
 	}, nil
 }
 
-func (p *Pipeline) record(name string) (*schema.Record, error) {
-	d, ok := p.store.Document(schema.Kind, name)
-	if !ok {
-		return nil, api.Fail(http.StatusNotFound, "not_found",
-			"event %q has no schema; create one with PUT /api/schemas/EVENT", quoted(name))
-	}
-	return schema.ReadRecord(d.Value)
-}
-
 // GetSchema returns an event's schema, by default the current version.
 func (p *Pipeline) GetSchema(c *api.Request) (any, error) {
-	r, err := p.record(c.Name)
+	r, err := p.schemas.Read(c)
 	if err != nil {
 		return nil, err
 	}
@@ -130,12 +103,12 @@ func version(r *schema.Record, text string, otherwise *schema.Version) (*schema.
 		return v, nil
 	}
 	return nil, api.Fail(http.StatusNotFound, "not_found", "unknown version %q; there are versions %d to %d",
-		quoted(text), r.Versions[0].Version, r.Last().Version)
+		api.Quoted(text), r.Versions[0].Version, r.Last().Version)
 }
 
 // ListVersions returns all versions of an event's schema.
 func (p *Pipeline) ListVersions(c *api.Request) (any, error) {
-	r, err := p.record(c.Name)
+	r, err := p.schemas.Read(c)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +119,7 @@ func (p *Pipeline) ListVersions(c *api.Request) (any, error) {
 
 // DiffSchema compares the versions from and to, by default the last two.
 func (p *Pipeline) DiffSchema(c *api.Request) (any, error) {
-	r, err := p.record(c.Name)
+	r, err := p.schemas.Read(c)
 	if err != nil {
 		return nil, err
 	}
@@ -189,55 +162,38 @@ func (p *Pipeline) PutSchema(c *api.Request) (any, error) {
 	case schema.Backward, schema.Forward, schema.Full, schema.None:
 	default:
 		return nil, api.Fail(http.StatusBadRequest, "bad_compatibility",
-			"unknown compatibility %q; use backward, forward, full or none", quoted(string(compatibility)))
+			"unknown compatibility %q; use backward, forward, full or none", api.Quoted(string(compatibility)))
 	}
 	if mode != "" && !mode.Valid() {
 		return nil, api.Fail(http.StatusBadRequest, "bad_mode", "unknown mode %q; use off, observe or enforce",
-			quoted(string(mode)))
+			api.Quoted(string(mode)))
 	}
-	p.change.Lock()
-	defer p.change.Unlock()
-	r := &schema.Record{Mode: schema.Observe}
-	if _, ok := p.store.Document(schema.Kind, c.Name); ok {
-		var err error
-		if r, err = p.record(c.Name); err != nil {
-			return nil, err
+	var before *schema.Version
+	change := func(r *schema.Record) (*schema.Record, error) {
+		r = cmp.Or(r, &schema.Record{Mode: schema.Observe})
+		if last := r.Last(); last != nil {
+			before = new(*last)
 		}
-	} else if len(c.Body) == 0 {
-		return nil, api.Fail(http.StatusBadRequest, "bad_schema",
-			"the body must be the schema; it is empty, and the event has none yet")
-	}
-	before := r.Last()
-	if before != nil {
-		kept := *before
-		before = &kept
-	}
-	if mode != "" {
-		r.Mode = mode
-	}
-	if len(c.Body) > 0 {
-		_, breaks, err := r.Put(c.Name, jsontext.Value(c.Body), compatibility, c.Now)
-		if err != nil {
-			return nil, api.Fail(http.StatusBadRequest, "bad_schema", "%.500v", err)
-		}
-		if len(breaks) > 0 {
-			return nil, api.Fail(http.StatusConflict, "incompatible_schema",
-				"%s; %d changes are not %s compatible; use compatibility=none to ignore this", describe(breaks[0]),
-				len(breaks), compatibility)
-		}
+		r.Mode = cmp.Or(mode, r.Mode)
+		return r, addVersion(c, r, compatibility)
 	}
 	if c.Arg("dryRun") != "" {
+		r, err := change(p.schemas.Find(c.Name))
+		if err != nil {
+			return nil, err
+		}
 		review, err := p.reviewSchema(c, r)
 		return map[string]any{"dryRun": true, "event": c.Name, "mode": r.Mode, "version": r.Last().Version, "review": review}, err
 	}
-	value, err := r.Append(nil)
+	r, err := p.schemas.Save(c, func(r *schema.Record) (*schema.Record, error) {
+		r, err := change(r)
+		if err != nil {
+			return nil, err
+		}
+		r.Trim()
+		return r, p.createSecret(c.Context)
+	})
 	if err != nil {
-		return nil, err
-	}
-	if err := p.secret(c); err != nil {
-		return nil, err
-	}
-	if c.Index, err = p.store.PutDocument(c.Context, schema.Kind, c.Name, value); err != nil {
 		return nil, err
 	}
 	e := p.entry(c.Name, r)
@@ -245,6 +201,25 @@ func (p *Pipeline) PutSchema(c *api.Request) (any, error) {
 		e.Changes, err = changesBetween(c.Name, before, r.Last())
 	}
 	return e, err
+}
+
+// addVersion adds the schema in the body of a request, if there is one.
+func addVersion(c *api.Request, r *schema.Record, compatibility schema.Compatibility) error {
+	if len(c.Body) == 0 {
+		if r.Last() == nil {
+			return api.Fail(http.StatusBadRequest, "bad_schema", "the body must be the schema; it is empty, and the event has none yet")
+		}
+		return nil
+	}
+	_, breaks, err := r.Put(c.Name, jsontext.Value(c.Body), compatibility, c.Now)
+	if err != nil {
+		return api.Fail(http.StatusBadRequest, "bad_schema", "%.500v", err)
+	}
+	if len(breaks) > 0 {
+		return api.Fail(http.StatusConflict, "incompatible_schema",
+			"%s; %d changes are not %s compatible; use compatibility=none to ignore this", describe(breaks[0]), len(breaks), compatibility)
+	}
+	return nil
 }
 
 func describe(x schema.Change) string {
@@ -257,22 +232,10 @@ func describe(x schema.Change) string {
 	return fmt.Sprintf("%.200s: %s %.100s", x.Path, x.What, x.From)
 }
 
-// DeleteSchema deletes an event's schema and all its versions.
-func (p *Pipeline) DeleteSchema(c *api.Request) (any, error) {
-	p.change.Lock()
-	defer p.change.Unlock()
-	found, index, err := p.store.DeleteDocument(c.Context, schema.Kind, c.Name)
-	if err == nil && !found {
-		err = api.Fail(http.StatusNotFound, "not_found", "event %q has no schema", quoted(c.Name))
-	}
-	c.Index = index
-	return map[string]bool{"deleted": true}, err
-}
-
 // CheckSchema validates the events in the body against the current schema, whatever its mode.
 // Nothing is stored or counted.
 func (p *Pipeline) CheckSchema(c *api.Request) (any, error) {
-	r, err := p.record(c.Name)
+	r, err := p.schemas.Read(c)
 	if err != nil {
 		return nil, err
 	}
@@ -349,7 +312,7 @@ func (p *Pipeline) InferSchema(c *api.Request) (any, error) {
 	d := event.NewDecoder(c.Limits)
 	d.Govern(profile)
 	spec := export.Spec{Events: []string{c.Name}, Limit: maxInferred, From: c.Arg("from"), To: c.Arg("to")}
-	err := p.store.Export(c.Reading, spec, func(line []byte) error {
+	err := p.exporter.Export(c.Reading, spec, func(line []byte) error {
 		if d.Full() {
 			d.Seal(0)
 		}
@@ -365,7 +328,7 @@ func (p *Pipeline) InferSchema(c *api.Request) (any, error) {
 	}
 	if profile.Events == 0 {
 		return nil, api.Fail(http.StatusNotFound, "not_found",
-			"there are no stored events named %q to infer a schema from", quoted(c.Name))
+			"there are no stored events named %q to infer a schema from", api.Quoted(c.Name))
 	}
 	text, err := profile.Schema()
 	return map[string]any{"event": c.Name, "events": profile.Events, "schema": text}, err

@@ -10,7 +10,9 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"spoor/engine"
 	"spoor/engine/event"
+	"spoor/engine/person"
 	"spoor/segment/batch"
 	"spoor/server/core/api"
 )
@@ -134,18 +136,6 @@ func newConsentRules(c *ConsentPolicy) *consentRules {
 	return r
 }
 
-// Consents gives access to the consent of persons.
-type Consents interface {
-	// SetConsent replaces a person's consent. anonymous means that id is an anonymousId.
-	SetConsent(ctx context.Context, id string, anonymous bool, received int64,
-		purposes map[string]bool) (index uint64, err error)
-	// Consent returns the consent of an event's person for a purpose. known is false if it is
-	// unknown.
-	Consent(userID, anonymousID []byte, purpose string) (granted, known bool)
-	// ConsentsOf returns all consents of a person. found is false for an unknown id.
-	ConsentsOf(id string) (purposes map[string]bool, found bool)
-}
-
 // sentConsent is the consent in the context of an event or identify call.
 type sentConsent interface {
 	// consent returns the consent for a purpose. known is false if the context doesn't say.
@@ -155,7 +145,7 @@ type sentConsent interface {
 // granted reports whether data of a person may be used for a purpose. A denial always counts, wherever
 // it comes from. Consent that was sent with the data counts if the store has no record.
 func (p *Pipeline) granted(userID, anonymousID []byte, sent sentConsent, r *consentRules, need *purpose) bool {
-	stored, isStored := p.store.Consent(userID, anonymousID, need.name)
+	stored, isStored := p.storedConsent(userID, anonymousID, need.name)
 	if isStored && !stored {
 		return false
 	}
@@ -178,7 +168,7 @@ func (w *worker) granted(d *event.Draft, r *consentRules, p *purpose) bool {
 
 // notWithdrawn reports whether the store has no denial of a person. Everything else about consent was checked by a collector.
 func (p *Pipeline) notWithdrawn(userID, anonymousID []byte, need *purpose) bool {
-	granted, isStored := p.store.Consent(userID, anonymousID, need.name)
+	granted, isStored := p.storedConsent(userID, anonymousID, need.name)
 	return granted || !isStored
 }
 
@@ -374,12 +364,15 @@ func isBelow(path, at string) bool {
 }
 
 // GetConsent returns a person's consent.
-func (p *Pipeline) GetConsent(c *api.Request) (any, error) {
-	purposes, found := p.store.ConsentsOf(c.Name)
+func (p *Pipeline) GetConsent(c *api.Request) (any, error) { return p.ConsentOf(c.Name) }
+
+// ConsentOf returns what a person has consented to, as the API shows it.
+func (p *Pipeline) ConsentOf(id string) (any, error) {
+	purposes, found := p.consentsOf(id)
 	if !found {
-		return nil, api.Fail(http.StatusNotFound, "not_found", "unknown person %q", quoted(c.Name))
+		return nil, api.Fail(http.StatusNotFound, "not_found", "unknown person %q", api.Quoted(id))
 	}
-	return map[string]any{"id": c.Name, "purposes": purposes}, nil
+	return map[string]any{"id": id, "purposes": purposes}, nil
 }
 
 // PutConsent replaces a person's consent: {"purposes":{"analytics":true}}. An unknown id is a
@@ -411,9 +404,65 @@ func (p *Pipeline) PutConsent(c *api.Request) (any, error) {
 		anonymous = true
 	default:
 		return nil, api.Fail(http.StatusBadRequest, "bad_argument", "id must be user or anonymous, not %q",
-			quoted(kind))
+			api.Quoted(kind))
 	}
 	var err error
-	c.Index, err = p.store.SetConsent(c.Context, c.Name, anonymous, c.Now.UnixMicro(), body.Purposes)
+	c.Index, err = p.setConsent(c.Context, c.Name, anonymous, c.Now.UnixMicro(), body.Purposes)
 	return map[string]any{"id": c.Name, "purposes": body.Purposes}, err
+}
+
+func (p *Pipeline) setConsent(ctx context.Context, id string, anonymous bool, received int64,
+	purposes map[string]bool,
+) (index uint64, err error) {
+	call := person.IdentifyCall{UserID: []byte(id), Time: received}
+	if anonymous || isOnlyAnonymous(p.store.DB.Identity(), id) {
+		call = person.IdentifyCall{AnonymousID: []byte(id), Time: received}
+	}
+	for name, granted := range purposes {
+		call.Traits = append(call.Traits, event.Leaf{
+			Path: batch.JoinPath(person.ConsentTrait, name),
+			Kind: batch.KindBool, Bool: granted,
+		})
+	}
+	slices.SortFunc(call.Traits, func(a, b event.Leaf) int { return strings.Compare(a.Path, b.Path) })
+	if len(call.Traits) == 0 { // removes the consent
+		call.Traits = []event.Leaf{{Path: person.ConsentTrait, Kind: batch.KindJSON, Text: []byte("{}")}}
+	}
+	_, index, err = p.store.Propose(ctx, engine.IdentifyEntry(call))
+	return index, err
+}
+
+// isOnlyAnonymous reports whether an ID is known as an anonymousId, but not as a userId.
+func isOnlyAnonymous(identity *engine.Identity, id string) bool {
+	const all = 1 << 20
+	number, ok := identity.Find(id)
+	if !ok {
+		return false
+	}
+	userID, anonymousIDs := identity.IDs(number, all)
+	return string(userID) != id && slices.ContainsFunc(anonymousIDs, func(a []byte) bool { return string(a) == id })
+}
+
+func (p *Pipeline) storedConsent(userID, anonymousID []byte, purpose string) (granted, known bool) {
+	if p.store == nil {
+		return false, false
+	}
+	return p.store.DB.Consent(userID, anonymousID, batch.JoinPath(person.ConsentTrait, purpose))
+}
+
+func (p *Pipeline) consentsOf(id string) (purposes map[string]bool, found bool) {
+	identity := p.store.DB.Identity()
+	number, ok := identity.Find(id)
+	if !ok {
+		return nil, false
+	}
+	unescape := strings.NewReplacer(`\.`, ".", `\\`, `\`)
+	purposes = map[string]bool{}
+	for _, trait := range identity.Traits(number) {
+		name, isConsent := strings.CutPrefix(trait.Path, person.ConsentTrait+".")
+		if isConsent && trait.Kind == batch.KindBool {
+			purposes[unescape.Replace(name)] = trait.Bool
+		}
+	}
+	return purposes, true
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"spoor/engine"
 	"spoor/engine/deadletter"
 	"spoor/engine/value"
 	"spoor/server/core/api"
@@ -22,30 +23,22 @@ func (p *Pipeline) LetterBounds(now time.Time) deadletter.Bounds {
 // expireEvery is how often expired dead letters are deleted.
 const expireEvery = time.Minute
 
-// ExpireLetters deletes expired dead letters until ctx is canceled. New dead letters also expire
-// old ones; this is for a store that receives none.
-func (p *Pipeline) ExpireLetters(ctx context.Context, ready func() error, now func() time.Time, limit time.Duration) {
-	tick := time.NewTicker(expireEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if ready() != nil {
-			continue
-		}
-		bounds := p.LetterBounds(now())
-		if n, bytes, oldest := p.store.Letters().Len(); n == 0 || oldest >= bounds.Oldest && bytes <= bounds.Bytes {
-			continue
-		}
-		wait, cancel := context.WithTimeout(ctx, limit)
-		if _, _, err := p.store.RemoveLetters(wait, bounds, nil); err != nil && ctx.Err() == nil {
-			p.log.Warn("cannot expire dead letters; retrying", "error", err)
-		}
-		cancel()
+// expireLetters deletes expired dead letters. New dead letters also expire old ones; this is for a store that receives none.
+func (p *Pipeline) expireLetters(ctx context.Context, now time.Time) error {
+	bounds := p.LetterBounds(now)
+	if n, bytes, oldest := p.store.DB.DeadLetters().Len(); n == 0 || oldest >= bounds.Oldest && bytes <= bounds.Bytes {
+		return nil
 	}
+	_, _, err := p.removeLetters(ctx, bounds, nil)
+	return err
+}
+
+// removeLetters deletes dead letters by ID, and those beyond the bounds.
+func (p *Pipeline) removeLetters(ctx context.Context, bounds deadletter.Bounds,
+	ids []string,
+) (removed int, index uint64, err error) {
+	result, index, err := p.store.Propose(ctx, engine.RemoveDeadLettersEntry(bounds, ids))
+	return result.DeadLetters, index, err
 }
 
 // letterEntry is a dead letter in a response.
@@ -74,7 +67,7 @@ func letterFilter(c *api.Request) (f deadletter.Filter, err error) {
 		at, ok := value.ParseUTC(text)
 		if !ok {
 			return f, api.Fail(http.StatusBadRequest, "bad_time",
-				"invalid %s %q; use a date like 2026-05-01, or an RFC 3339 time", t.name, quoted(text))
+				"invalid %s %q; use a date like 2026-05-01, or an RFC 3339 time", t.name, api.Quoted(text))
 		}
 		*t.into = at.UnixMicro()
 	}
@@ -101,7 +94,7 @@ func (p *Pipeline) ListLetters(c *api.Request) (any, error) {
 				maxListedDeadLetters)
 		}
 	}
-	list, more, err := p.store.Letters().List(f, c.Arg("after"), limit, maxListBytes)
+	list, more, err := p.store.DB.DeadLetters().List(f, c.Arg("after"), limit, maxListBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +118,7 @@ func (p *Pipeline) CountLetters(c *api.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	counts := p.store.Letters().Counts(f)
+	counts := p.store.DB.DeadLetters().Counts(f)
 	total := 0
 	for _, x := range counts {
 		total += x.DeadLetters
@@ -133,7 +126,7 @@ func (p *Pipeline) CountLetters(c *api.Request) (any, error) {
 	if counts = counts[:min(len(counts), maxListedDeadLetters)]; counts == nil {
 		counts = []deadletter.Count{}
 	}
-	_, bytes, _ := p.store.Letters().Len()
+	_, bytes, _ := p.store.DB.DeadLetters().Len()
 	return map[string]any{"letters": total, "bytes": bytes, "counts": counts}, nil
 }
 
@@ -151,7 +144,7 @@ func (p *Pipeline) PurgeLetters(c *api.Request) (any, error) {
 	}
 	purged := 0
 	for {
-		ids, more := p.store.Letters().IDs(f, "", removedAtOnce)
+		ids, more := p.store.DB.DeadLetters().IDs(f, "", removedAtOnce)
 		if len(ids) == 0 {
 			break
 		}
@@ -170,7 +163,7 @@ func (p *Pipeline) remove(c *api.Request, ids []string) (n int, err error) {
 	// Each entry has its own timeout, because there can be many.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), removeTimeout)
 	defer cancel()
-	n, c.Index, err = p.store.RemoveLetters(ctx, p.LetterBounds(c.Now), ids)
+	n, c.Index, err = p.removeLetters(ctx, p.LetterBounds(c.Now), ids)
 	return n, err
 }
 
@@ -200,7 +193,7 @@ func (p *Pipeline) ReplayLetters(c *api.Request, send Resend) (any, error) {
 	}{}
 	after := ""
 	for {
-		list, _, err := p.store.Letters().List(f, after, removedAtOnce, replayBytes)
+		list, _, err := p.store.DB.DeadLetters().List(f, after, removedAtOnce, replayBytes)
 		if err != nil {
 			return nil, err
 		}

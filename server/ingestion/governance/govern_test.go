@@ -12,67 +12,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"spoor/engine/deadletter"
 	"spoor/engine/event"
 	"spoor/server/core/api"
-	"spoor/server/delivery/export"
+	"spoor/server/core/docstore/docstoretest"
 )
 
-// memory is a store of documents alone.
-type memory struct {
-	docs  map[[2]string]Document
-	index uint64
-}
-
-func newMemory() *memory { return &memory{docs: map[[2]string]Document{}} }
-
-func (m *memory) PutDocument(_ context.Context, kind, name string, value []byte) (uint64, error) {
-	m.index++
-	m.docs[[2]string{kind, name}] = Document{name, slices.Clone(value), m.index}
-	return m.index, nil
-}
-
-func (m *memory) DeleteDocument(_ context.Context, kind, name string) (bool, uint64, error) {
-	m.index++
-	_, ok := m.docs[[2]string{kind, name}]
-	delete(m.docs, [2]string{kind, name})
-	return ok, m.index, nil
-}
-
-func (m *memory) Document(kind, name string) (Document, bool) {
-	d, ok := m.docs[[2]string{kind, name}]
-	return d, ok
-}
-
-func (m *memory) Documents(kind string) (out []Document) {
-	for k, d := range m.docs {
-		if k[0] == kind {
-			out = append(out, d)
-		}
-	}
-	slices.SortFunc(out, func(a, b Document) int { return strings.Compare(a.Name, b.Name) })
-	return out
-}
-
-func (m *memory) DocumentsIndex() uint64 { return m.index }
-
-func (m *memory) Letters() *deadletter.Store { return deadletter.New() }
-
-func (m *memory) RemoveLetters(context.Context, deadletter.Bounds, []string) (int, uint64, error) {
-	return 0, m.index, nil
-}
-
-func (m *memory) SetConsent(context.Context, string, bool, int64, map[string]bool) (uint64, error) {
-	return m.index, nil
-}
-
-func (m *memory) Consent([]byte, []byte, string) (bool, bool) { return false, false }
-
-func (m *memory) ConsentsOf(string) (map[string]bool, bool) { return nil, false }
-
-func (m *memory) Export(context.Context, export.Spec, func([]byte) error) error { return nil }
-
-func (m *memory) call(name string, args map[string]string, body string) *api.Request {
+func call(name string, args map[string]string, body string) *api.Request {
 	return &api.Request{Context: context.Background(), Reading: context.Background(), Name: name, Arg: func(n string) string { return args[n] }, Body: []byte(body), Limits: event.DefaultLimits()}
 }
 
@@ -92,13 +37,13 @@ func TestNoPersonalDataThatWasPlantedIsInABatchOrALetter(t *testing.T) {
 	for seed := range 100 {
 		r := rand.New(rand.NewSource(int64(seed)))
 		pick := func(of ...string) string { return of[r.Intn(len(of))] }
-		store := newMemory()
+		store := docstoretest.New()
 		p := NewPipeline(store, nil, Lateness{}, slog.New(slog.DiscardHandler))
 		act := func() string { return pick("mask", "hash", "drop", "reject") }
-		_, err := p.PutPolicy(store.call("", nil, fmt.Sprintf(`{"unknownEvents":%q,"redact":{"scope":"all","email":%q,"phone":%q,"card":%q,"iban":%q,"jwt":%q,"keys":%q}}`,
+		_, err := p.PutPolicy(call("", nil, fmt.Sprintf(`{"unknownEvents":%q,"redact":{"scope":"all","email":%q,"phone":%q,"card":%q,"iban":%q,"jwt":%q,"keys":%q}}`,
 			pick("off", "observe", "enforce"), act(), act(), act(), act(), act(), act())))
 		require.NoError(t, err)
-		_, err = p.PutSchema(store.call("known", map[string]string{"mode": pick("observe", "enforce")}, fmt.Sprintf(`{"required":["q"],"additional":%q,"properties":{"a":{"pii":%q},"b":{"type":"number"}}}`,
+		_, err = p.PutSchema(call("known", map[string]string{"mode": pick("observe", "enforce")}, fmt.Sprintf(`{"required":["q"],"additional":%q,"properties":{"a":{"pii":%q},"b":{"type":"number"}}}`,
 			pick("allow", "reject", "drop"), pick("forbid", "hash", "mask", "drop"))))
 		require.NoError(t, err)
 		d := decoder(p)
@@ -137,9 +82,9 @@ func TestNoPersonalDataThatWasPlantedIsInABatchOrALetter(t *testing.T) {
 // A user agent that is known to be clean is not looked through again: that must hold
 // for it alone, and for no other value of its event or of the next.
 func TestPersonalDataIsFoundBesideUserAgentsThatAreKnown(t *testing.T) {
-	store := newMemory()
+	store := docstoretest.New()
 	p := NewPipeline(store, nil, Lateness{}, slog.New(slog.DiscardHandler))
-	governed(t, p, store)
+	governed(t, p)
 	d := decoder(p)
 	const clean = "Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/126.0.0.0 Safari/537.36"
 	random := rand.New(rand.NewSource(7))
@@ -161,9 +106,9 @@ func TestPersonalDataIsFoundBesideUserAgentsThatAreKnown(t *testing.T) {
 }
 
 func TestEverythingThatIsDecidedFollowsFromTheEventAndTheDocuments(t *testing.T) {
-	store := newMemory()
+	store := docstoretest.New()
 	p := NewPipeline(store, nil, Lateness{}, slog.New(slog.DiscardHandler))
-	governed(t, p, store)
+	governed(t, p)
 	body := benchBody(300)
 	run := func(d *event.Decoder) []byte {
 		require.NoError(t, d.AddAll(body, "web", noID, func(event.Item) error { return nil }))
@@ -175,12 +120,12 @@ func TestEverythingThatIsDecidedFollowsFromTheEventAndTheDocuments(t *testing.T)
 	require.Equal(t, first, run(decoder(NewPipeline(store, nil, Lateness{}, slog.New(slog.DiscardHandler)))), "another server")
 }
 
-func governed(t testing.TB, p *Pipeline, store *memory) {
+func governed(t testing.TB, p *Pipeline) {
 	t.Helper()
-	_, err := p.PutPolicy(store.call("", nil, `{"redact":{"scope":"all"},"enrich":{"userAgent":true,"campaign":true,"clock":true}}`))
+	_, err := p.PutPolicy(call("", nil, `{"redact":{"scope":"all"},"enrich":{"userAgent":true,"campaign":true,"clock":true}}`))
 	require.NoError(t, err)
 	for _, name := range benchNames {
-		_, err := p.PutSchema(store.call(name, map[string]string{"mode": "enforce"}, `{"type":"object","required":["productId","price"],"properties":{
+		_, err := p.PutSchema(call(name, map[string]string{"mode": "enforce"}, `{"type":"object","required":["productId","price"],"properties":{
 			"productId":{"type":"string","maxLength":40},"category":{"type":"string","pattern":"^cat_[0-9]+$"},"price":{"type":"number","minimum":0},
 			"quantity":{"type":"integer","minimum":1},"currency":{"enum":["EUR","USD"]},"coupon":{"type":["string","null"]},"firstTime":{"type":"boolean"}}}`))
 		require.NoError(t, err)
@@ -224,12 +169,12 @@ func benchmark(b *testing.B, d *event.Decoder) {
 func BenchmarkUngoverned(b *testing.B) { benchmark(b, event.NewDecoder(event.DefaultLimits())) }
 
 func BenchmarkDefault(b *testing.B) {
-	benchmark(b, decoder(NewPipeline(newMemory(), nil, Lateness{}, slog.New(slog.DiscardHandler))))
+	benchmark(b, decoder(NewPipeline(docstoretest.New(), nil, Lateness{}, slog.New(slog.DiscardHandler))))
 }
 
 func BenchmarkGoverned(b *testing.B) {
-	store := newMemory()
+	store := docstoretest.New()
 	p := NewPipeline(store, nil, Lateness{}, slog.New(slog.DiscardHandler))
-	governed(b, p, store)
+	governed(b, p)
 	benchmark(b, decoder(p))
 }

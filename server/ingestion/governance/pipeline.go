@@ -1,7 +1,7 @@
 // Package governance applies an operator's rules to events before they are stored: it enriches
 // them, validates them against schemas, checks consent, and redacts personal data. Rejected events
-// become dead letters. It also implements the API for schemas, policy, consent, deletion,
-// retention, dead letters and data quality.
+// become dead letters. It also implements the API for schemas, policy, consent,
+// dead letters and data quality.
 //
 // The rules come from documents in the log: schemas by event name, a policy, and the secret of
 // keyed hashes. They are compiled into an immutable snapshot after each change, so a change applies
@@ -11,7 +11,6 @@ package governance
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -20,51 +19,30 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"spoor/engine/deadletter"
 	"spoor/engine/erasure"
 	"spoor/engine/event"
 	"spoor/engine/schema"
+	"spoor/server/core/docstore"
+	"spoor/server/core/store"
 	"spoor/server/delivery/export"
 	"spoor/server/ingestion/governance/enrich"
 )
 
-// Document is a small named value in the log. Value must not be modified.
-type Document struct {
-	Name  string
-	Value []byte
-	Index uint64 // log index that stored it
-}
-
-// Store is what a Pipeline needs from the store.
-type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (Document, bool)
-	Documents(kind string) []Document
-	DeadLetters
-	Consents
-	// DocumentsIndex returns the log index of the last change of a document.
-	DocumentsIndex() uint64
-	// Export yields stored events as JSON.
-	Export(ctx context.Context, spec export.Spec, yield func(line []byte) error) error
-}
-
-// DeadLetters gives access to dead letters.
-type DeadLetters interface {
-	Letters() *deadletter.Store
-	// RemoveLetters deletes dead letters by id, and those beyond the limits.
-	RemoveLetters(ctx context.Context, b deadletter.Bounds, ids []string) (removed int, index uint64, err error)
-}
-
 // Pipeline applies the rules to the events of a server. It is safe for concurrent use.
 type Pipeline struct {
-	store Store
+	policies  *docstore.Collection[Policy]
+	schemas   *docstore.Collection[schema.Record]
+	secrets   *docstore.Collection[[]byte]
+	retention *docstore.Collection[[]byte]
+	documents *docstore.Store
+	// store and exporter are set by Register. A collector has neither, so it knows nobody's stored consent.
+	store    *store.Store
+	exporter export.Exporter
+
 	log   *slog.Logger
 	now   atomic.Pointer[snapshot]
 	build sync.Mutex
-	// change is held while a document is read, changed and committed.
-	change sync.Mutex
-	Stats  Stats
+	Stats Stats
 
 	countries *enrich.Countries // nil without a database
 	clock     *enrich.Clock
@@ -112,10 +90,12 @@ type Lateness struct {
 }
 
 // NewPipeline returns the pipeline for a store. countries may be nil.
-func NewPipeline(store Store, countries *enrich.Countries, lateness Lateness, log *slog.Logger) *Pipeline {
+func NewPipeline(documents *docstore.Store, countries *enrich.Countries, lateness Lateness, log *slog.Logger) *Pipeline {
 	lateness.MaxAhead = cmp.Or(lateness.MaxAhead, DefaultMaxAhead)
 	return &Pipeline{
-		store: store, log: log, countries: countries, clock: enrich.NewClock(), lateness: lateness,
+		documents: documents, policies: docstore.Open(documents, &policySpec), schemas: docstore.Open(documents, &schemaSpec),
+		secrets: docstore.Open(documents, &docstore.Secrets), retention: docstore.Open(documents, &Retention),
+		log: log, countries: countries, clock: enrich.NewClock(), lateness: lateness,
 		board: NewQualityStats(),
 	}
 }
@@ -153,7 +133,7 @@ type eventRules struct {
 
 // current returns the snapshot of the current documents.
 func (p *Pipeline) current() *snapshot {
-	index := p.store.DocumentsIndex()
+	index := p.documents.Index()
 	if s := p.now.Load(); s != nil && s.index == index {
 		return s
 	}
@@ -165,27 +145,27 @@ func (p *Pipeline) rebuild() *snapshot {
 	defer p.build.Unlock()
 	old := p.now.Load()
 	// Read the index before the documents: a change in between creates another snapshot.
-	index := p.store.DocumentsIndex()
+	index := p.documents.Index()
 	if old != nil && old.index == index {
 		return old
 	}
 	s := &snapshot{index: index, policy: DefaultPolicy(), events: map[string]*eventRules{}}
-	if d, ok := p.store.Document(policyKind, policyName); ok {
+	if d := p.policies.Stored(policyName); d.Index != 0 {
 		policy, err := ReadPolicy(d.Value)
 		if err != nil { // from a newer version; apply what is understood
 			p.log.Error("cannot read the whole policy", "error", err)
 		}
 		s.policy = policy
 	}
-	if d, ok := p.store.Document(secretKind, secretName); ok {
+	if d := p.secrets.Stored(secretName); d.Index != 0 {
 		s.hash = newHasher(d.Value)
 	}
-	if d, ok := p.store.Document(erasure.Document, erasure.InForce); ok {
+	if d := p.retention.Stored(erasure.InForce); d.Index != 0 {
 		if err := json.Unmarshal(d.Value, &s.cutoffs); err != nil {
 			p.log.Error("cannot read the retention", "error", err)
 		}
 	}
-	for _, d := range p.store.Documents(schema.Kind) {
+	for _, d := range p.schemas.AllStored() {
 		if old != nil {
 			if e := old.events[d.Name]; e != nil && e.index == d.Index {
 				kept := *e
@@ -215,7 +195,7 @@ func (p *Pipeline) rebuild() *snapshot {
 	return s
 }
 
-func compileRecord(d Document) (*eventRules, error) {
+func compileRecord(d docstore.Document) (*eventRules, error) {
 	r, err := schema.ReadRecord(d.Value)
 	if err != nil {
 		return nil, err

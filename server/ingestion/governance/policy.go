@@ -12,11 +12,9 @@ import (
 	"spoor/server/ingestion/governance/redact"
 )
 
-// Kinds and names of documents other than schemas.
+// Names of documents other than schemas.
 const (
-	policyKind = "policy"
 	policyName = "current"
-	secretKind = "secret"
 	secretName = "redact"
 )
 

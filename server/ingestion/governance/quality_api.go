@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"spoor/engine/person"
 	"spoor/segment/batch"
 	"spoor/server/core/api"
 )
@@ -30,4 +31,18 @@ func (p *Pipeline) Quality(c *api.Request) (report QualityReport, err error) {
 		}
 	}
 	return p.board.Report(f, c.Now), nil
+}
+
+// maxSharedUsers is how many shared userIds a response lists.
+const maxSharedUsers = 100
+
+// getQuality reports on the quality of events, and on userIds that many people seem to share.
+func (p *Pipeline) getQuality(c *api.Request) (any, error) {
+	report, err := p.Quality(c)
+	if err != nil {
+		return nil, err
+	}
+	shared := p.store.DB.SharedUsers()
+	report.SharedUsers = append([]person.SharedUser{}, shared[:min(len(shared), maxSharedUsers)]...)
+	return report, nil
 }

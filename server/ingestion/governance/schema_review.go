@@ -53,7 +53,7 @@ func (p *Pipeline) reviewSchema(c *api.Request, r *schema.Record) (*schemaReview
 	reasons := map[string]*reviewReason{}
 	from := c.Now.UTC().AddDate(0, 0, -reviewedDays).Format(time.RFC3339)
 	spec := export.Spec{Events: []string{c.Name}, Limit: maxReviewed, From: from}
-	err = p.store.Export(c.Reading, spec, func(line []byte) error {
+	err = p.exporter.Export(c.Reading, spec, func(line []byte) error {
 		if d.Full() {
 			d.Seal(0)
 		}

@@ -17,7 +17,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"math"
 	"net/http"
 	"path/filepath"
@@ -30,8 +29,9 @@ import (
 
 	"spoor/internal/vfs"
 	"spoor/server/core/api"
-	"spoor/server/core/jobs"
+	"spoor/server/core/platform"
 	"spoor/server/ingestion/importer"
+	"spoor/server/ingestion/intake"
 )
 
 // Limits of imports.
@@ -63,22 +63,6 @@ const (
 	Canceled  = "canceled"
 )
 
-// Options configure the API.
-type Options struct {
-	FS     vfs.FS
-	Dir    string // where files are kept; "" for no imports
-	Log    *slog.Logger
-	Now    func() time.Time
-	Random io.Reader
-	Jobs   *jobs.Jobs
-	// FreeBytes returns the free space of the disk with Dir.
-	FreeBytes func() (uint64, error)
-	// Context ends the running imports.
-	Context context.Context
-	// Go runs an import in the background.
-	Go func(func())
-}
-
 // Status is an import in the API.
 type Status struct {
 	ID       string `json:"id"`
@@ -102,7 +86,10 @@ type upload struct {
 	status  Status
 	path    string
 	touched time.Time
-	writing sync.Mutex // held while a piece is written
+	// deletion is the last one of which the files have no data. isDiscarded: they were deleted for one.
+	deletion    uint64
+	isDiscarded bool
+	writing     sync.Mutex // held while a piece is written
 
 	run    *importer.Import // nil unless it runs
 	cancel context.CancelFunc
@@ -110,50 +97,78 @@ type upload struct {
 
 // API handles requests.
 type API struct {
-	options Options
+	env    *platform.Env
+	intake *intake.Intake
+	fs     vfs.FS
+	dir    string // where files are kept; "" for no imports
 
 	mu      sync.Mutex
 	uploads map[string]*upload
 }
 
-// New returns the API. It deletes the files of an earlier process.
-func New(o Options) *API {
-	if o.Dir != "" {
-		if err := o.FS.RemoveAll(o.Dir); err != nil {
-			o.Log.Warn("cannot delete files of earlier imports", "error", err)
+// expire deletes files that nobody needs any more.
+func (a *API) expire(context.Context) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, u := range a.uploads {
+		if u.run == nil && a.env.Now().Sub(u.touched) > keptFor {
+			a.remove(u)
 		}
 	}
-	return &API{options: o, uploads: map[string]*upload{}}
+	return nil
 }
 
-// Expire deletes files that nobody needs any more, until ctx ends.
-func (a *API) Expire(ctx context.Context) {
-	ticker := time.NewTicker(expiryInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			a.mu.Lock()
-			for _, u := range a.uploads {
-				if u.run == nil && a.options.Now().Sub(u.touched) > keptFor {
-					a.remove(u)
-				}
-			}
-			a.mu.Unlock()
+// erase implements platform.Eraser. Files can be compressed and in any format, so nobody can tell whose data they have: all that
+// were begun before a deletion go, with their rejected records. They are copies of files that their users still have. An import
+// that is running ends first.
+func (a *API) erase(deletion uint64) (err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, u := range a.uploads {
+		switch {
+		case u.deletion >= deletion:
+		case u.run != nil:
+			err = errors.New("the file of an import that is running")
+		default:
+			err = errors.Join(err, a.discard(u, deletion))
 		}
 	}
+	return err
 }
+
+// discard deletes everything that an import has of its records, and keeps its numbers. The caller holds mu.
+func (a *API) discard(u *upload, deletion uint64) error {
+	u.isDiscarded = true
+	if u.status.State != Done {
+		u.status.State, u.status.Error = Failed, errDiscarded.Message
+	}
+	summary := *cmp.Or(u.status.Summary, &importer.Summary{})
+	summary.Rejects = []importer.Reject{}
+	u.status.Summary = &summary
+	if err := a.removeFiles(u); err != nil {
+		return err
+	}
+	u.deletion = deletion
+	return nil
+}
+
+var errDiscarded = api.Fail(http.StatusConflict, "no_file", "the file was deleted, because it may have had data that was erased since; choose it again")
 
 // remove forgets an import and deletes its files. The caller holds mu.
 func (a *API) remove(u *upload) {
 	delete(a.uploads, u.status.ID)
+	if err := a.removeFiles(u); err != nil {
+		a.env.Log.Warn("cannot delete the file of an import", "error", err)
+	}
+}
+
+func (a *API) removeFiles(u *upload) error {
 	for _, path := range []string{u.path, u.path + rejectsEnding} {
-		if err := a.options.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			a.options.Log.Warn("cannot delete the file of an import", "error", err)
+		if err := a.fs.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
 		}
 	}
+	return nil
 }
 
 // find returns an import. The caller holds mu.
@@ -163,7 +178,7 @@ func (a *API) find(id string) (*upload, error) {
 		return nil, api.Fail(http.StatusNotFound, "not_found",
 			"this import does not exist any more, for example because the server was restarted; choose the file again")
 	}
-	u.touched = a.options.Now()
+	u.touched = a.env.Now()
 	return u, nil
 }
 
@@ -225,19 +240,23 @@ func (a *API) create(name string, size int64) (Status, error) {
 	case size > MaxFileBytes:
 		return Status{}, api.Fail(http.StatusRequestEntityTooLarge, "too_large",
 			"the file has more than %d GB; import it with the command spoor import", MaxFileBytes>>30)
-	case a.options.Dir == "":
+	case a.dir == "":
 		return Status{}, api.Fail(http.StatusConflict, "no_data_dir", "this server has no data directory for files")
 	}
-	if err := a.options.FS.MkdirAll(a.options.Dir); err != nil {
+	if err := a.fs.MkdirAll(a.dir); err != nil {
 		return Status{}, fmt.Errorf("create directory for imports: %w", err)
 	}
-	freeBytes, err := a.options.FreeBytes()
+	freeBytes, err := a.fs.FreeBytes(a.dir)
 	if err != nil {
 		return Status{}, fmt.Errorf("read free disk space: %w", err)
 	}
 	free := int64(min(freeBytes, math.MaxInt64))
+	deletion, err := a.env.Store.LastDeletion()
+	if err != nil {
+		return Status{}, err
+	}
 	id := make([]byte, 12)
-	if _, err := io.ReadFull(a.options.Random, id); err != nil {
+	if _, err := io.ReadFull(a.env.Random, id); err != nil {
 		return Status{}, err
 	}
 	a.mu.Lock()
@@ -254,11 +273,11 @@ func (a *API) create(name string, size int64) (Status, error) {
 	if len(a.uploads) >= MaxImports && !a.forgetOldest() {
 		return Status{}, api.Fail(http.StatusTooManyRequests, "too_many_jobs", "%d imports are open; finish one first", MaxImports)
 	}
-	u := &upload{touched: a.options.Now(), status: Status{
+	u := &upload{deletion: deletion, touched: a.env.Now(), status: Status{
 		ID: hex.EncodeToString(id), Name: name, Size: size, State: Uploading,
-		Created: a.options.Now().UTC().Format(time.RFC3339),
+		Created: a.env.Now().UTC().Format(time.RFC3339),
 	}}
-	u.path = filepath.Join(a.options.Dir, u.status.ID)
+	u.path = filepath.Join(a.dir, u.status.ID)
 	a.uploads[u.status.ID] = u
 	return statusOf(u), nil
 }
@@ -301,9 +320,9 @@ func (a *API) Append(id string, offset int64, piece []byte) (Status, error) {
 	case offset != status.Received:
 		return Status{}, api.Fail(http.StatusConflict, "bad_offset", "continue at offset %d, not %d", status.Received, offset)
 	}
-	file, err := a.options.FS.OpenReadWrite(u.path)
+	file, err := a.fs.OpenReadWrite(u.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		file, err = a.options.FS.Create(u.path)
+		file, err = a.fs.Create(u.path)
 	}
 	if err != nil {
 		return Status{}, fmt.Errorf("open the file of an import: %w", err)
@@ -320,6 +339,9 @@ func (a *API) Append(id string, offset int64, piece []byte) (Status, error) {
 		return Status{}, err
 	}
 	u.status.Received = end
+	if u.isDiscarded { // before or while the piece was written
+		return Status{}, cmp.Or(a.removeFiles(u), error(errDiscarded))
+	}
 	if end == u.status.Size {
 		u.status.State = Ready
 	}
@@ -398,7 +420,7 @@ func (a *API) Preview(r *api.Request) (any, error) {
 	}
 	status := statusOf(u)
 	a.mu.Unlock()
-	file, sources, err := openFile(a.options.FS, u.path, status, r.Body)
+	file, sources, err := openFile(a.fs, u.path, status, r.Body)
 	if err != nil {
 		return nil, err
 	}

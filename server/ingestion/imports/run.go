@@ -26,9 +26,13 @@ const rejectsEnding = ".rejects"
 // Start stores the events of a file with the settings in the body, in the background. An import that failed or was
 // canceled can be started again.
 func (a *API) Start(r *api.Request, to importer.Destination) (any, error) {
+	return a.start(r.Name, r.Body, to)
+}
+
+func (a *API) start(id string, settings []byte, to importer.Destination) (any, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	u, err := a.find(r.Name)
+	u, err := a.find(id)
 	if err != nil {
 		return nil, err
 	}
@@ -41,17 +45,19 @@ func (a *API) Start(r *api.Request, to importer.Destination) (any, error) {
 	switch {
 	case u.run != nil:
 		return statusOf(u), nil
+	case u.isDiscarded:
+		return nil, errDiscarded
 	case u.status.Received < u.status.Size:
 		return nil, api.Fail(http.StatusConflict, "incomplete_file", "%d of %d bytes have arrived; send the rest first",
 			u.status.Received, u.status.Size)
 	case running >= MaxRunning:
 		return nil, api.Fail(http.StatusTooManyRequests, "too_many_jobs", "%d imports are already running; wait for one to end", running)
 	}
-	file, sources, err := openFile(a.options.FS, u.path, u.status, r.Body)
+	file, sources, err := openFile(a.fs, u.path, u.status, settings)
 	if err != nil {
 		return nil, err
 	}
-	rejects, err := a.options.FS.Create(u.path + rejectsEnding)
+	rejects, err := a.fs.Create(u.path + rejectsEnding)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("create the list of rejected records: %w", err), file.Close())
 	}
@@ -60,16 +66,16 @@ func (a *API) Start(r *api.Request, to importer.Destination) (any, error) {
 	for _, s := range sources {
 		u.status.Total += s.Size
 	}
-	ctx, cancel := context.WithCancel(a.options.Context)
+	ctx, cancel := context.WithCancel(a.env.HTTP.Context())
 	u.cancel = cancel
 	limited := &limitedWriter{to: bufio.NewWriter(rejects), room: maxRejectBytes}
 	u.run = importer.New(to, importer.Config{
-		Connections: connections, KeepRejects: shownRejects, RejectsTo: limited, Now: a.options.Now,
+		Connections: connections, KeepRejects: shownRejects, RejectsTo: limited, Now: a.env.Now,
 	})
 	for i := range sources {
 		sources[i].Stopped = ctx.Err
 	}
-	a.options.Go(func() {
+	a.env.HTTP.Go(func() {
 		defer cancel()
 		summary, err := a.store(ctx, u, sources)
 		err = errors.Join(err, limited.to.Flush(), rejects.Close(), file.Close())
@@ -82,11 +88,11 @@ func (a *API) Start(r *api.Request, to importer.Destination) (any, error) {
 func (a *API) store(ctx context.Context, u *upload, sources []importer.Source) (summary importer.Summary, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			a.options.Log.Error("an import panicked", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+			a.env.Log.Error("an import panicked", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 			err = errors.New("the file cannot be read; the server's log has the reason")
 		}
 	}()
-	job := a.options.Jobs.Begin("import-"+u.status.ID, "import", u.status.Name, "bytes", u.cancel)
+	job := a.env.Jobs.Begin("import-"+u.status.ID, "import", u.status.Name, "bytes", u.cancel)
 	stop := make(chan struct{})
 	reported := make(chan struct{})
 	go func() {
@@ -125,14 +131,14 @@ func (a *API) end(ctx context.Context, u *upload, summary importer.Summary, err 
 	defer a.mu.Unlock()
 	progress := u.run.Progress()
 	u.run, u.cancel = nil, nil
-	u.touched = a.options.Now()
+	u.touched = a.env.Now()
 	u.status.Summary = &summary
 	u.status.Bytes, u.status.Events = progress.Bytes, progress.Events
 	switch {
 	case err == nil:
 		u.status.State = Done
 		u.status.Bytes = u.status.Total
-	case errors.Is(err, context.Canceled) && a.options.Context.Err() == nil && ctx.Err() != nil:
+	case errors.Is(err, context.Canceled) && a.env.HTTP.Context().Err() == nil && ctx.Err() != nil:
 		u.status.State = Canceled
 	default:
 		u.status.State = Failed
@@ -141,11 +147,11 @@ func (a *API) end(ctx context.Context, u *upload, summary importer.Summary, err 
 	if a.uploads[u.status.ID] != u { // removed while it ran
 		a.remove(u)
 	} else if err == nil {
-		if err := a.options.FS.Remove(u.path); err != nil {
-			a.options.Log.Warn("cannot delete the file of an import", "error", err)
+		if err := a.fs.Remove(u.path); err != nil {
+			a.env.Log.Warn("cannot delete the file of an import", "error", err)
 		}
 	}
-	a.options.Log.Info("import ended", "file", u.status.Name, "state", u.status.State, "accepted", summary.Accepted,
+	a.env.Log.Info("import ended", "file", u.status.Name, "state", u.status.State, "accepted", summary.Accepted,
 		"duplicates", summary.Duplicates, "rejected", summary.Rejected)
 }
 
@@ -170,9 +176,9 @@ func (a *API) WriteRejects(id string, out *bytes.Buffer) error {
 	if err != nil {
 		return err
 	}
-	file, err := a.options.FS.Open(u.path + rejectsEnding)
+	file, err := a.fs.Open(u.path + rejectsEnding)
 	if err != nil {
-		return api.Fail(http.StatusConflict, "no_file", "this import has not rejected anything yet")
+		return api.Fail(http.StatusConflict, "no_file", "this import has not rejected anything yet, or its rejected records were deleted because of an erasure")
 	}
 	defer file.Close()
 	type row struct {

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/internal/workload"
 	"spoor/server/core/api"
 	"spoor/server/ingestion/importer"
@@ -22,7 +20,7 @@ const sampleEvents = 20_000
 func (a *API) StartSample(r *api.Request, to importer.Destination) (any, error) {
 	// Another seed each time: the eventIds of deleted events are remembered, and count as duplicates.
 	var seed [8]byte
-	if _, err := io.ReadFull(a.options.Random, seed[:]); err != nil {
+	if _, err := io.ReadFull(a.env.Random, seed[:]); err != nil {
 		return nil, err
 	}
 	stream, err := workload.New(workload.Config{
@@ -42,10 +40,5 @@ func (a *API) StartSample(r *api.Request, to importer.Destination) (any, error) 
 	if _, err := a.Append(created.ID, 0, content.Bytes()); err != nil {
 		return nil, err
 	}
-	start := *r
-	start.Name = created.ID
-	if start.Body, err = json.Marshal(settings{From: "ndjson"}); err != nil {
-		return nil, err
-	}
-	return a.Start(&start, to)
+	return a.start(created.ID, []byte(`{"from":"ndjson"}`), to)
 }

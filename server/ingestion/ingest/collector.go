@@ -13,6 +13,7 @@ package ingest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,7 @@ import (
 	"spoor/engine/deadletter"
 	"spoor/engine/event"
 	"spoor/segment/batch"
+	"spoor/server/core/api"
 )
 
 // Log commits log entries.
@@ -49,9 +51,9 @@ type Verdicts struct {
 // Errors of a request. Errors of Log are returned as they are.
 var (
 	// ErrClosed: the collector is shutting down. Nothing was stored.
-	ErrClosed = errors.New("the collector is shutting down")
+	ErrClosed = api.ErrShuttingDown
 	// ErrPartly: the dead letters of the request could not be stored. Some of its events may be stored.
-	ErrPartly = errors.New("rejected events could not be stored as dead letters")
+	ErrPartly = fmt.Errorf("rejected events could not be stored as dead letters: %w", api.ErrUnknown)
 	// ErrTooManyEvents: the body has more events than allowed. Nothing was stored.
 	ErrTooManyEvents = errors.New("too many events in one request")
 )

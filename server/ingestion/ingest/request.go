@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"spoor/engine/event"
 	"spoor/segment/batch"
+	"spoor/server/core/api"
 )
 
 // Request takes the events of one HTTP request through a Collector. Get one with NewRequest, set Input
@@ -230,7 +232,8 @@ func (r *Request) forgetItems() {
 // addItem records the outcome of one item of a body.
 func (r *Request) addItem(it event.Item) error {
 	if it.Index >= cmp.Or(r.Input.MaxItems, r.collector.opts.MaxEvents) {
-		return ErrTooManyEvents
+		return errors.Join(ErrTooManyEvents, api.Fail(http.StatusRequestEntityTooLarge, "too_many_events",
+			"a request may hold %d events; send several requests", r.collector.opts.MaxEvents))
 	}
 	d := &r.decode
 	rejected := len(r.Result.Rejected)

@@ -13,36 +13,24 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"spoor/engine/deadletter"
-	"spoor/engine/erasure"
 	"spoor/engine/event"
 	"spoor/engine/person"
-
 	"spoor/segment/batch"
 	"spoor/server/core/api"
-	"spoor/server/ingestion/governance"
+	"spoor/server/core/auth"
+	"spoor/server/core/httpd"
+	"spoor/server/core/platform"
+	"spoor/server/core/store"
 	"spoor/server/ingestion/ingest"
 )
 
-// Log creates log entries.
+// Log stores events and persons as they were. *intake.StoreLog implements it.
 type Log interface {
 	EventsEntry(dst []byte, b *batch.Batch) []byte
 	// RestoreEvents stores events with the receivedAt that they have.
 	RestoreEvents(ctx context.Context, entry []byte) (v ingest.Verdicts, index uint64, err error)
-	Rules
-}
-
-// Rules restores settings, see governance.go.
-type Rules interface {
 	// RestorePersons links ids and sets traits, including consent.
 	RestorePersons(ctx context.Context, calls []person.IdentifyCall) (erased []int, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	Refuse(ctx context.Context, r *person.RefusedIDs) (index uint64, err error)
-	Letters() *deadletter.Store
-	CommitLetters(ctx context.Context, bounds deadletter.Bounds, encoded []byte) (index uint64, err error)
-	RestoreRetention(ctx context.Context, r *erasure.Retention, gone erasure.Cutoffs,
-		now time.Time) (index uint64, err error)
 }
 
 const (
@@ -58,12 +46,20 @@ const (
 
 // API handles replay requests.
 type API struct {
+	store    *store.Store
 	log      Log
 	decoders sync.Pool
 }
 
-// New returns the API for a log.
-func New(log Log) *API { return &API{log: log} }
+// Register adds the feature to a server.
+func Register(env *platform.Env, log Log) {
+	a := &API{store: env.Store, log: log}
+	env.HTTP.Add([]httpd.Route{
+		{Method: "POST", Path: "/api/admin/replay", Name: "replay", Key: auth.Admin, Audit: "replay.events", AuditInBulk: true, JSON: a.Events},
+		{Method: "POST", Path: "/api/admin/replay/persons", Name: "replay_persons", Key: auth.Admin, Audit: "replay.users", AuditInBulk: true, JSON: a.Persons},
+		{Method: "POST", Path: "/api/admin/replay/governance", Name: "replay_governance", Key: auth.Admin, Audit: "replay.settings", AuditInBulk: true, JSON: a.Governance},
+	})
+}
 
 // Answer counts the lines of a request. Each line is counted once.
 type Answer struct {

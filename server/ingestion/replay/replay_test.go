@@ -1,4 +1,4 @@
-package replay_test
+package replay
 
 import (
 	"context"
@@ -16,16 +16,14 @@ import (
 	"spoor/segment/batch"
 	"spoor/server/core/api"
 	"spoor/server/ingestion/ingest"
-	"spoor/server/ingestion/replay"
 )
 
 // log keeps what is committed.
 type log struct {
-	replay.Rules // but for what is below: none
-	mu           sync.Mutex
-	rows         map[string]string // by eventId: time of receipt and source
-	calls        []string
-	fail         error
+	mu    sync.Mutex
+	rows  map[string]string // by eventId: time of receipt and source
+	calls []string
+	fail  error
 }
 
 func (l *log) EventsEntry(dst []byte, b *batch.Batch) []byte { return b.AppendEncoded(dst) }
@@ -78,9 +76,9 @@ func TestEventsAreStoredWithTheirTimeOfReceiptAndSourceAndEveryLineIsCounted(t *
 		`{"eventId":"f","receivedAt":"2026-05-03T10:00:00Z"}`,
 		`nonsense`,
 	}, "\n"))}
-	got, err := replay.New(l).Events(c)
+	got, err := (&API{log: l}).Events(c)
 	require.NoError(t, err)
-	a := got.(replay.Answer)
+	a := got.(Answer)
 	require.Equal(t, 3, a.Accepted)
 	require.Equal(t, 1, a.Duplicates)
 	codes := map[int]string{}
@@ -96,18 +94,18 @@ func TestEventsAreStoredWithTheirTimeOfReceiptAndSourceAndEveryLineIsCounted(t *
 	require.Equal(t, uint64(7), c.Index)
 
 	l.fail = errors.New("no log")
-	_, err = replay.New(l).Events(c)
+	_, err = (&API{log: l}).Events(c)
 	require.ErrorIs(t, err, l.fail)
-	_, err = replay.New(l).Events(&api.Request{Body: []byte(strings.Repeat("{}\n", replay.MaxLines+1))})
+	_, err = (&API{log: l}).Events(&api.Request{Body: []byte(strings.Repeat("{}\n", MaxLines+1))})
 	require.ErrorContains(t, err, "too_many_events")
 }
 
 func TestWhoIsWhoIsSaidWithTheOldestTraits(t *testing.T) {
 	l := &log{}
-	got, err := replay.New(l).Persons(&api.Request{Context: context.Background(), Body: []byte(`{"userId":"u","anonymousId":"a","traits":{"plan":"pro"}}` + "\n" + `{"traits":{}}` + "\n" + `{"userId":"v","anonymousId":"b"}`)})
+	got, err := (&API{log: l}).Persons(&api.Request{Context: context.Background(), Body: []byte(`{"userId":"u","anonymousId":"a","traits":{"plan":"pro"}}` + "\n" + `{"traits":{}}` + "\n" + `{"userId":"v","anonymousId":"b"}`)})
 	require.NoError(t, err)
-	require.Equal(t, 2, got.(replay.Answer).Accepted)
-	require.Len(t, got.(replay.Answer).Rejected, 1)
+	require.Equal(t, 2, got.(Answer).Accepted)
+	require.Len(t, got.(Answer).Rejected, 1)
 	require.Equal(t, []string{"u a 1 traits at 0", "v b 0 traits at 0"}, l.calls)
 }
 
@@ -115,7 +113,7 @@ func TestTheExportOfTheLargestEventIsRestored(t *testing.T) {
 	l := &log{rows: map[string]string{}}
 	list := `["` + strings.Repeat("x", 1<<20-100) + `"]`
 	line := `{"eventId":"a","eventName":"home","userId":"u","properties":{"list":` + list + `},"receivedAt":"2026-05-01T10:00:01.5Z","person":"u"}`
-	got, err := replay.New(l).Events(&api.Request{Context: t.Context(), Body: []byte(line)})
+	got, err := (&API{log: l}).Events(&api.Request{Context: t.Context(), Body: []byte(line)})
 	require.NoError(t, err)
-	require.Equal(t, 1, got.(replay.Answer).Accepted)
+	require.Equal(t, 1, got.(Answer).Accepted)
 }

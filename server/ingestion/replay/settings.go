@@ -2,14 +2,15 @@ package replay
 
 import (
 	"errors"
+	"fmt"
 	"math"
-	"slices"
 
 	"spoor/engine"
 	"spoor/engine/deadletter"
+	"spoor/server/access/erasures"
 	"spoor/server/archive/metadata"
 	"spoor/server/core/api"
-	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
 )
 
 // codeNotRestored is the error code of a line that the store cannot accept.
@@ -79,13 +80,13 @@ func (d *dead) commit() (err error) {
 	if d.n == 0 {
 		return nil
 	}
-	before, _, _ := d.a.log.Letters().Len()
+	before, _, _ := d.a.store.DB.DeadLetters().Len()
 	// the policy decides later what expires
 	keep := deadletter.Bounds{Bytes: deadletter.MaxBytes, Oldest: math.MinInt64}
-	if d.c.Index, err = d.a.log.CommitLetters(d.c.Context, keep, d.encoded); err != nil {
+	if _, d.c.Index, err = d.a.store.Propose(d.c.Context, engine.DeadLettersEntry(keep, d.encoded)); err != nil {
 		return err
 	}
-	after, _, _ := d.a.log.Letters().Len()
+	after, _, _ := d.a.store.DB.DeadLetters().Len()
 	fresh := max(0, min(d.n, after-before))
 	d.answer.Accepted += fresh
 	d.answer.Duplicates += d.n - fresh
@@ -97,34 +98,23 @@ func (d *dead) commit() (err error) {
 func (a *API) restore(c *api.Request, l *metadata.Line) (fresh bool, err error) {
 	switch {
 	case l.Document != nil:
-		d := l.Document
-		if !slices.Contains(metadata.Kinds, d.Kind) || d.Name == "" || len(d.Name) > engine.MaxDocumentNameBytes ||
-			len(d.Value) > engine.MaxDocumentBytes {
-			return false, errors.Join(metadata.ErrLine, errors.New("documents of this kind or size cannot be restored"))
+		fresh, err = a.store.Documents.Restore(c, l.Document.Kind, l.Document.Name, l.Document.Content())
+		if errors.Is(err, docstore.ErrNotRestored) {
+			err = fmt.Errorf("%w: %w", metadata.ErrLine, err)
 		}
-		if _, there := a.log.Document(d.Kind, d.Name); there {
-			return false, nil
-		}
-		value := []byte(d.Value)
-		if d.Kind == auth.DocumentKind && !c.IsOwner {
-			if value, err = auth.Limit(value); err != nil {
-				return false, errors.Join(metadata.ErrLine, err)
-			}
-		}
-		c.Index, err = a.log.PutDocument(c.Context, d.Kind, d.Name, value)
-		return true, err
+		return fresh, err
 	case l.Refused != nil:
 		r, err := l.Refused.Refusals()
 		if err != nil {
 			return false, err
 		}
-		c.Index, err = a.log.Refuse(c.Context, &r)
+		_, c.Index, err = a.store.Propose(c.Context, engine.RefuseEntry(&r))
 		return true, err
 	case l.Retention != nil:
 		if err := l.Retention.Rules.Check(); err != nil {
 			return false, errors.Join(metadata.ErrLine, err)
 		}
-		c.Index, err = a.log.RestoreRetention(c.Context, &l.Retention.Rules, l.Retention.Cutoffs, c.Now)
+		c.Index, err = erasures.OpenRetention(a.store).Restore(c.Context, &l.Retention.Rules, l.Retention.Cutoffs, c.Now)
 		return true, err
 	}
 	return false, metadata.ErrLine

@@ -8,26 +8,48 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
-	"slices"
-	"sync"
+	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json"
 
-	"spoor/engine/deadletter"
 	"spoor/server/core/api"
+	"spoor/server/core/audit"
+	"spoor/server/core/auth"
+	"spoor/server/core/docstore"
+	"spoor/server/core/httpd"
+	"spoor/server/core/platform"
+	"spoor/server/core/tasks"
 	"spoor/server/delivery/kafka"
-	"spoor/server/ingestion/governance"
+	"spoor/server/delivery/webhook"
 	"spoor/server/ingestion/importer"
+	"spoor/server/ingestion/imports"
+	"spoor/server/ingestion/ingest"
+	"spoor/server/ingestion/intake"
 )
 
-// Kinds of documents.
-const (
-	Document      = "topic"
-	stateDocument = "topic_state"
-)
+var spec = docstore.Spec[Topic]{
+	Kind: "topic", Noun: "topic", Limits: docstore.Limits{Documents: maxTopics, Bytes: docstore.MaxBytes, Versions: docstore.DefaultVersions},
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildSecrets,
+	Withhold: func(_ string, t *Topic) (*Topic, string) {
+		if t.Password == "" && !strings.Contains(t.URL, "@") {
+			return t, ""
+		}
+		t.URL, t.Password, t.Paused = "", "", true
+		return t, "is paused until you enter its URL and password again; it then continues where it was"
+	},
+}
+
+// stateSpec is for a rebuild, too. The archive writes documents before events, so no offset is ahead of the events that it has.
+var stateSpec = docstore.Spec[state]{
+	Kind: "topic_state", Noun: "position in a topic", PartOf: spec.Kind, Limits: docstore.Limits{Documents: 10 * maxTopics, Bytes: docstore.MaxBytes},
+	NoReferences: true, Rebuild: docstore.RebuildAll,
+	Erase: func(_ context.Context, _ *docstore.Erasure, _ string, s *state) error {
+		s.LastReject = "" // it can quote a message
+		return nil
+	},
+}
 
 const (
 	maxTopics        = 50
@@ -71,114 +93,49 @@ type state struct {
 	LastReject string `json:"lastReject,omitzero"`
 }
 
-// Store stores documents.
-type Store interface {
-	PutDocument(ctx context.Context, kind, name string, value []byte) (index uint64, err error)
-	DeleteDocument(ctx context.Context, kind, name string) (found bool, index uint64, err error)
-	Document(kind, name string) (governance.Document, bool)
-	Documents(kind string) []governance.Document
-}
-
-// Collected stores what collectors have checked.
-type Collected interface {
-	importer.Sender
-	StoreDeadLetters(ctx context.Context, letters []*deadletter.Letter) error
-}
-
-// Options configure Topics.
-type Options struct {
-	Dial kafka.Dial
-	Log  *slog.Logger
-	// To returns what stores the events of a topic.
-	To func(topic string) importer.Sender
-	// Collected returns the same for what collectors have written.
-	Collected func(topic string) Collected
-	Leads     func() error // nil while this node decides on writes
-}
-
 // Topics handles requests, and reads topics while this node leads.
 type Topics struct {
-	Options
-	store Store
+	*platform.Env
+	intake *intake.Intake
+	dial   kafka.Dial
 
-	changing sync.Mutex // held while workers are started or stopped, and while documents change
-	mu       sync.Mutex
-	workers  map[string]*worker
-}
-
-// New returns the topics of a store. Call Watch to let them work.
-func New(store Store, options Options) *Topics {
-	return &Topics{Options: options, store: store, workers: map[string]*worker{}}
+	topics  *docstore.Collection[Topic]
+	states  *docstore.Collection[state]
+	workers tasks.Workers[*worker]
 }
 
 const watchInterval = 500 * time.Millisecond
 
-// Watch reads topics until ctx ends.
-func (t *Topics) Watch(ctx context.Context) {
-	api.Repeat(ctx, t.Log, watchInterval, func() { t.update(ctx) })
-	t.changing.Lock()
-	defer t.changing.Unlock()
-	t.stopOthers(nil)
+// Register adds the feature to a server. Unless private addresses are allowed, it connects to public ones only.
+func Register(env *platform.Env, in *intake.Intake, allowPrivate bool) {
+	t := &Topics{
+		Env: env, intake: in, dial: webhook.NewDialer(allowPrivate).DialContext,
+		topics: docstore.Open(env.Documents, &spec), states: docstore.Open(env.Documents, &stateSpec),
+	}
+	env.Tasks.OnLeader(tasks.Job{Name: "start reading topics", Every: watchInterval, Stop: t.workers.StopAll, Run: func(ctx context.Context) error {
+		t.workers.Keep(ctx, t.topics.AllStored, t.newWorker)
+		return nil
+	}})
+	// The leader reads them.
+	env.HTTP.Add([]httpd.Route{
+		{Method: "GET", Path: "/api/topics", Name: "topics", Key: auth.Admin, Node: httpd.LeaderNode, JSON: t.List},
+		{Method: "PUT", Path: "/api/topics/*", Name: "topic", Key: auth.Admin, MaxBody: 2 * httpd.SmallBody, Versioned: true, Audit: "topic.save", JSON: t.Put},
+		{Method: "DELETE", Path: "/api/topics/*", Name: "topic", Key: auth.Admin, Versioned: true, Audit: "topic.delete", JSON: t.Delete},
+	})
 }
 
-// update starts and stops workers, so that there is one for each topic that is not paused.
-func (t *Topics) update(ctx context.Context) {
-	t.changing.Lock()
-	defer t.changing.Unlock()
-	var documents []governance.Document
-	if t.Leads() == nil {
-		documents = t.store.Documents(Document)
+// newWorker returns false if the topic is paused, or if a rebuild has not restored its offsets yet.
+func (t *Topics) newWorker(name string) (*worker, bool) {
+	topic, s := t.topics.Find(name), t.states.Find(name)
+	if topic == nil || topic.Paused || s == nil {
+		return nil, false
 	}
-	t.stopOthers(documents)
-	for _, d := range documents {
-		if t.running(d.Name) != nil {
-			continue
-		}
-		var topic Topic
-		if err := json.Unmarshal(d.Value, &topic); err != nil || topic.Paused {
-			continue
-		}
-		w := &worker{all: t, name: d.Name, index: d.Index, from: topic, state: t.state(d.Name), done: make(chan struct{})}
-		var working context.Context
-		working, w.cancel = context.WithCancel(ctx)
-		t.mu.Lock()
-		t.workers[d.Name] = w
-		t.mu.Unlock()
-		go w.run(working)
-	}
-}
-
-func (t *Topics) running(name string) *worker {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.workers[name]
-}
-
-// stopOthers stops the workers of topics that are not among the documents, or were changed. The caller holds changing.
-func (t *Topics) stopOthers(documents []governance.Document) {
-	t.mu.Lock()
-	var old []*worker
-	for name, w := range t.workers {
-		isCurrent := func(d governance.Document) bool { return d.Name == name && d.Index == w.index }
-		if !slices.ContainsFunc(documents, isCurrent) {
-			old = append(old, w)
-			delete(t.workers, name)
-		}
-	}
-	t.mu.Unlock()
-	for _, w := range old {
-		w.cancel()
-	}
-	for _, w := range old {
-		<-w.done
-	}
-}
-
-func (t *Topics) state(name string) (s state) {
-	if d, ok := t.store.Document(stateDocument, name); ok {
-		_ = json.Unmarshal(d.Value, &s)
-	}
-	return s
+	s.LastReject = "" // see worker.save
+	sender := ingest.Sender{Key: "topic " + name}
+	w := &worker{all: t, name: name, from: *topic, state: *s, collected: imports.NewCollectedSink(t.Env, t.intake, sender)}
+	sender.Source = name
+	w.to = imports.NewSink(t.Env, t.intake, sender)
+	return w, true
 }
 
 func invalid(format string, args ...any) error {
@@ -200,47 +157,49 @@ type Status struct {
 	Error      string `json:"error,omitzero"` // why it cannot be read now
 }
 
-func (t *Topics) status(d governance.Document) Status {
-	var topic Topic
-	_ = json.Unmarshal(d.Value, &topic)
-	s := Status{Name: d.Name, Index: d.Index, Format: topic.Format, Paused: topic.Paused}
+func (t *Topics) status(name string, version uint64, topic *Topic) Status {
+	s := Status{Name: name, Index: version, Format: topic.Format, Paused: topic.Paused}
 	if at, err := kafka.ParseAddress(topic.URL); err == nil {
 		s.Topic, s.Broker = at.Topic, at.Brokers[0]
 	}
-	current := t.state(d.Name)
-	if w := t.running(d.Name); w != nil {
+	current := t.states.Value(name)
+	storedReject := current.LastReject
+	if w, isRunning := t.workers.Get(name); isRunning {
 		var err error
 		if current, err = w.report(); err != nil {
 			s.Error = err.Error()
 		}
 	}
-	s.Stored, s.Duplicates, s.Rejected, s.LastReject = current.Stored, current.Duplicates, current.Rejected, current.LastReject
+	s.Stored, s.Duplicates, s.Rejected, s.LastReject = current.Stored, current.Duplicates, current.Rejected, cmp.Or(current.LastReject, storedReject)
 	return s
 }
 
 // List returns all topics, sorted by name.
 func (t *Topics) List(*api.Request) (any, error) {
 	list := []Status{}
-	for _, d := range t.store.Documents(Document) {
-		list = append(list, t.status(d))
+	for _, e := range t.topics.Entries() {
+		list = append(list, t.status(e.Name, e.Version, e.Value))
 	}
 	return map[string][]Status{"topics": list}, nil
 }
 
 // Put adds or changes a topic. The URL and the password are kept if they are left out.
 func (t *Topics) Put(c *api.Request) (any, error) {
-	t.changing.Lock()
-	defer t.changing.Unlock()
+	defer t.workers.Pause(c.Name)()
+	topic, err := t.topics.Save(c, func(old *Topic) (*Topic, error) { return t.change(c, old) })
+	if err != nil {
+		return nil, err
+	}
+	return t.status(c.Name, c.Index, topic), nil
+}
+
+// change returns the topic in a request, and stores the offsets at which a new one begins.
+func (t *Topics) change(c *api.Request, current *Topic) (*Topic, error) {
 	var topic Topic
 	if err := json.Unmarshal(c.Body, &topic, json.RejectUnknownMembers(true)); err != nil {
 		return nil, invalid(`the body must be a topic, for example {"url":"kafka://broker:9092/events"}: %.300s`, err)
 	}
-	var old Topic
-	if d, exists := t.store.Document(Document, c.Name); exists {
-		_ = json.Unmarshal(d.Value, &old)
-	} else if len(t.store.Documents(Document)) >= maxTopics {
-		return nil, api.Fail(http.StatusConflict, "too_many_documents", "there are already %d topics; delete some", maxTopics)
-	}
+	old := cmp.Or(current, &Topic{})
 	if topic.URL == "" {
 		topic.Password = cmp.Or(topic.Password, old.Password)
 		topic.URL = old.URL
@@ -255,44 +214,20 @@ func (t *Topics) Put(c *api.Request) (any, error) {
 	if _, err := topic.converter(); err != nil {
 		return nil, invalid("%s", err)
 	}
-	s := t.state(c.Name)
-	if s.Offsets == nil || old.URL != topic.URL {
-		if s.Offsets, err = kafka.FindOffsets(c.Reading, at, topic.Password, t.Dial, topic.FromStart); err != nil {
-			return nil, invalid("%s", err)
-		}
-		if _, err := t.put(c.Context, stateDocument, c.Name, s); err != nil {
-			return nil, err
-		}
+	s := t.states.Value(c.Name)
+	wasWithheld := current != nil && current.URL == ""
+	if s.Offsets != nil && (old.URL == topic.URL || wasWithheld) {
+		return &topic, nil
 	}
-	if c.Index, err = t.put(c.Context, Document, c.Name, topic); err != nil {
-		return nil, err
+	if s.Offsets, err = kafka.FindOffsets(c.Reading, at, topic.Password, t.dial, topic.FromStart); err != nil {
+		return nil, invalid("%s", err)
 	}
-	d, _ := t.store.Document(Document, c.Name)
-	return t.status(d), nil
-}
-
-func (t *Topics) put(ctx context.Context, kind, name string, v any) (index uint64, err error) {
-	value, err := json.Marshal(v)
-	if err != nil {
-		return 0, err
-	}
-	return t.store.PutDocument(ctx, kind, name, value)
+	_, err = t.states.Put(audit.Without(c.Context), c.Name, &s)
+	return &topic, err
 }
 
 // Delete stops reading a topic. Its events remain stored.
 func (t *Topics) Delete(c *api.Request) (any, error) {
-	t.changing.Lock()
-	defer t.changing.Unlock()
-	found, _, err := t.store.DeleteDocument(c.Context, Document, c.Name)
-	if err != nil {
-		return nil, err
-	}
-	if !found {
-		return nil, api.Fail(http.StatusNotFound, "not_found", "unknown topic %.100q; GET /api/topics lists them", c.Name)
-	}
-	t.stopOthers(t.store.Documents(Document))
-	if _, c.Index, err = t.store.DeleteDocument(c.Context, stateDocument, c.Name); err != nil {
-		return nil, err
-	}
-	return map[string]bool{"deleted": true}, nil
+	defer t.workers.Pause(c.Name)()
+	return t.topics.HandleDelete(c)
 }

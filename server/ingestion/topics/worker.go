@@ -2,6 +2,7 @@ package topics
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,10 +10,11 @@ import (
 	"time"
 
 	"spoor/engine/deadletter"
-	"spoor/server/core/api"
+	"spoor/server/core/tasks"
 	"spoor/server/delivery/kafka"
 	"spoor/server/ingestion/collect/records"
 	"spoor/server/ingestion/importer"
+	"spoor/server/ingestion/imports"
 )
 
 const (
@@ -28,18 +30,15 @@ const (
 
 // worker reads one topic.
 type worker struct {
-	all    *Topics
-	name   string
-	index  uint64 // version of the topic
-	from   Topic
-	cancel context.CancelFunc
-	done   chan struct{}
+	all  *Topics
+	name string
+	from Topic
 
 	converter importer.Converter // nil: messages are events
 	address   *kafka.Address
 	decoder   *kafka.Decoder // nil without a schema registry
 	to        importer.Sender
-	collected Collected
+	collected *imports.Sink
 
 	mu    sync.Mutex // guards the fields below, which report reads
 	state state
@@ -58,13 +57,12 @@ func (w *worker) note(change func()) {
 	change()
 }
 
-// run reads the topic until ctx ends.
-func (w *worker) run(ctx context.Context) {
-	defer close(w.done)
-	pause := firstPause
+// Run reads the topic until ctx ends.
+func (w *worker) Run(ctx context.Context) {
+	pauses := tasks.Backoff(firstPause, maxPause)
 	for ctx.Err() == nil {
 		before := w.state.Stored
-		err := w.read(ctx)
+		err := tasks.Try(w.all.Log, func() error { return w.read(ctx) })
 		w.save(context.WithoutCancel(ctx))
 		if err == nil || ctx.Err() != nil {
 			continue // there may be new partitions
@@ -72,16 +70,14 @@ func (w *worker) run(ctx context.Context) {
 		w.all.Log.Warn("cannot read a topic; retrying", "topic", w.name, "error", err)
 		w.note(func() { w.err = err })
 		if w.state.Stored > before {
-			pause = firstPause
+			pauses.Reset()
 		}
-		api.Sleep(ctx, pause)
-		pause = min(2*pause, maxPause)
+		tasks.Sleep(ctx, tasks.PauseAfter(err, pauses))
 	}
 }
 
 // read stores messages until it is time to look for new partitions.
 func (w *worker) read(ctx context.Context) (err error) {
-	defer api.Recover(w.all.Log, &err)
 	if w.converter, err = w.from.converter(); err != nil {
 		return err
 	}
@@ -89,23 +85,22 @@ func (w *worker) read(ctx context.Context) (err error) {
 		return err
 	}
 	if w.address.Registry != "" {
-		if w.decoder, err = kafka.NewDecoder(w.address, w.all.Dial); err != nil {
+		if w.decoder, err = kafka.NewDecoder(w.address, w.all.dial); err != nil {
 			return err
 		}
 	}
-	all, err := kafka.FindOffsets(ctx, w.address, w.from.Password, w.all.Dial, true)
+	all, err := kafka.FindOffsets(ctx, w.address, w.from.Password, w.all.dial, true)
 	if err != nil {
 		return err
 	}
 	for partition, known := range w.state.Offsets {
 		all[partition] = known // a partition without an offset is new, and read from its start
 	}
-	reader, err := kafka.NewReader(w.address, w.from.Password, w.all.Dial, all)
+	reader, err := kafka.NewReader(w.address, w.from.Password, w.all.dial, all)
 	if err != nil {
 		return err
 	}
 	defer reader.Close()
-	w.to, w.collected = w.all.To(w.name), w.all.Collected(w.name)
 	limited, cancel := context.WithTimeout(ctx, partitionsInterval)
 	defer cancel()
 	saved := time.Now()
@@ -241,13 +236,22 @@ func (w *worker) reject(reason string) {
 	})
 }
 
+// save stores the progress. A reason stays in memory only until it is stored, where a deletion can remove it.
 func (w *worker) save(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 	defer cancel()
-	if w.all.Leads() != nil {
+	if !w.all.Store.Leads() {
 		return
 	}
-	if _, err := w.all.put(ctx, stateDocument, w.name, w.state); err != nil {
+	err := w.all.states.Update(ctx, w.name, func(s *state) error {
+		reason := cmp.Or(w.state.LastReject, s.LastReject)
+		*s = w.state
+		s.LastReject = reason
+		return nil
+	})
+	if err != nil {
 		w.all.Log.Warn("cannot store how far a topic was read; retrying", "topic", w.name, "error", err)
+		return
 	}
+	w.note(func() { w.state.LastReject = "" })
 }

@@ -52,6 +52,13 @@ type Client struct {
 	retries atomic.Int64
 }
 
+// InProject returns a client for another project of the same server, with the same key and connections.
+func (c *Client) InProject(name string) *Client {
+	base := *c.base
+	base.Path += "/p/" + name
+	return &Client{base: &base, key: c.key, http: c.http, policy: c.policy}
+}
+
 // New returns a client. It connects with the first request.
 func New(o Options) (*Client, error) {
 	base, err := url.Parse(strings.TrimRight(o.Server, "/"))

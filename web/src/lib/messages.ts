@@ -51,11 +51,14 @@ const texts: Record<string, string | ((...found: string[]) => string)> = {
   'this is the only owner; make another member an owner first': t(
     'This is the only owner. Make another member an owner first.',
   ),
-  '%s has this role; give them another one first': (email) => t(`${email} has this role. Give them another one first.`),
 
   // Saving.
   'the dashboard has changed; reload the page': t('Somebody else has changed this dashboard. Reload the page.'),
-  'a saved query has the name %q already': (name) => t(`There is already a saved query with the name ${name}`),
+  'the %s %.100q already exists; nothing was changed': (_, name) => t(`The name ${name} is already in use`),
+  'the %s %.100q no longer exists; nothing was changed': t('Somebody else has deleted this. Nothing was saved.'),
+  'the %s %.100q was changed by somebody else (now %s, expected %.40s); read it again before you change it': t(
+    'Somebody else has changed this. Nothing was saved. Reload the page to see their changes.',
+  ),
   'no mail server is configured; start the server with --smtp': t(
     'This server cannot send email yet. An admin can set a mail server with --smtp.',
   ),

@@ -113,6 +113,10 @@ func (r *flagsRequest) attributes() map[string]any {
 
 // add describes a flag. PostHog's are on or off, or have a variant, whose value is its payload.
 func (r *flagsResponse) add(result *flags.Result) {
+	if result.Err != nil { // the SDK keeps the value that it has
+		r.Failed = true
+		return
+	}
 	detail := flagDetail{Key: result.Flag, Enabled: true, Reason: reasons[result.Reason]}
 	r.Values[result.Flag] = result.Variant
 	switch result.Value.Kind() {

@@ -1,0 +1,52 @@
+package flags
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"spoor/engine"
+	"spoor/engine/event"
+	"spoor/engine/person"
+	"spoor/segment/batch"
+	"spoor/server/analytics/queries"
+	"spoor/server/core/api"
+)
+
+// storedPersons implements Persons for a node.
+type storedPersons struct{ *queries.Runner }
+
+// KnowsID implements Persons.
+func (p storedPersons) KnowsID(id string) (asUser, asAnonymous bool) {
+	return p.Store.DB.KnowsID([]byte(id))
+}
+
+// FindPerson implements Persons.
+func (p storedPersons) FindPerson(userID, anonymousID string, paths []string) (Person, bool) {
+	number, firstID, isKnown := p.Store.DB.PersonOf([]byte(userID), []byte(anonymousID))
+	if !isKnown {
+		return Person{}, false
+	}
+	return Person{Number: number, FirstID: string(firstID), Traits: p.Store.DB.TraitsAt(number, paths)}, true
+}
+
+// Assign implements Persons.
+func (p storedPersons) Assign(ctx context.Context, userID, anonymousID string, variants map[string]string) error {
+	call := person.IdentifyCall{}
+	if userID != "" {
+		call.UserID = []byte(userID)
+	}
+	if anonymousID != "" {
+		call.AnonymousID = []byte(anonymousID)
+	}
+	for experiment, variant := range variants {
+		call.Traits = append(call.Traits, event.Leaf{Path: AssignmentPath(experiment), Kind: batch.KindString, Text: []byte(variant)})
+	}
+	slices.SortFunc(call.Traits, func(a, b event.Leaf) int { return strings.Compare(a.Path, b.Path) })
+	_, _, err := p.Store.Propose(ctx, engine.AssignEntry(call))
+	if errors.Is(err, api.ErrOldNodes) {
+		return nil // nobody is in an experiment until all nodes are upgraded
+	}
+	return err
+}

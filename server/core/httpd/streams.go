@@ -1,0 +1,210 @@
+package httpd
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"spoor/internal/sockets"
+	"spoor/server/core/api"
+	"spoor/server/core/auth"
+)
+
+const (
+	// heartbeat keeps proxies from closing a quiet stream, and finds clients that have gone.
+	heartbeat = 15 * time.Second
+	// maxListening is when a stream ends, so that the key of the client is checked again. Clients come back by
+	// themselves and miss nothing. Members are checked with each heartbeat.
+	maxListening = 15 * time.Minute
+	// listenerTimeout is how long a client may take for a page of events; it keeps the page in memory.
+	listenerTimeout = 10 * time.Second
+	// listenerBuffer is what the system keeps for a slow client, in bytes.
+	listenerBuffer = 64 << 10
+)
+
+const liveHeader = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nCache-Control: no-store\r\n" +
+	"X-Accel-Buffering: no\r\nX-Content-Type-Options: nosniff\r\nConnection: close\r\n"
+
+// streamHeader returns the header of a stream. Pages of the websites that allowOrigin has named may read it.
+func streamHeader(ctx *fasthttp.RequestCtx) string {
+	header := liveHeader
+	for _, name := range []string{fasthttp.HeaderAccessControlAllowOrigin, fasthttp.HeaderAccessControlAllowCredentials} {
+		if value := ctx.Response.Header.Peek(name); len(value) > 0 {
+			header += name + ": " + string(value) + "\r\n"
+		}
+	}
+	return header + "\r\n"
+}
+
+// Subscription is what a client listens to.
+type Subscription interface {
+	// Next returns texts to send, which must not be changed. changed is closed when there may be more; nil if there are
+	// more now.
+	Next(ctx context.Context) (texts [][]byte, changed <-chan struct{}, err error)
+	// Beat returns what to send first, and when there is nothing else for a while.
+	Beat() []byte
+	Close()
+}
+
+// Listen streams what a client subscribes to.
+//
+// The connection leaves fasthttp, so that a waiting client costs one goroutine and no buffers.
+func (s *Server) Listen(ctx *fasthttp.RequestCtx, subscribe func() (Subscription, error)) error {
+	listening, ok := s.listeners.add(s.ctx, s.MaxConns)
+	if !ok {
+		return api.Fail(fasthttp.StatusServiceUnavailable, "too_many_connections",
+			"too many clients listen to events; try again, or ask another node")
+	}
+	subscribed, err := subscribe()
+	if err != nil {
+		listening.done()
+		return err
+	}
+	end := func() {
+		subscribed.Close()
+		listening.done()
+	}
+	session := ""
+	if member := CallerOf(ctx).Member; member != nil {
+		session = member.Session
+	}
+	header := streamHeader(ctx)
+	// fasthttp does not call the handler if the connection breaks before.
+	stop := context.AfterFunc(listening.ctx, end)
+	ctx.HijackSetNoResponse(true)
+	ctx.Hijack(func(conn net.Conn) {
+		if inner, ok := conn.(interface{ UnsafeConn() net.Conn }); ok {
+			conn = inner.UnsafeConn()
+		}
+		if !stop() {
+			_ = conn.Close()
+			return
+		}
+		go func() { // without the request, whose memory fasthttp uses again
+			defer end()
+			defer conn.Close()
+			_ = s.stream(listening.ctx, conn, session, header, subscribed)
+		}()
+	})
+	return nil
+}
+
+// mayGoOn reports whether the session of a member still allows what it did.
+func (s *Server) mayGoOn(session string) bool {
+	if session == "" {
+		return true
+	}
+	m := s.Sessions.BySession(session)
+	return m != nil && m.Level.Allows(auth.Read) && m.Restriction == nil
+}
+
+// stream writes to a client until it, its session or ctx ends.
+func (s *Server) stream(ctx context.Context, conn net.Conn, session, header string, subscribed Subscription) error {
+	if tcp, ok := conn.(interface{ SetWriteBuffer(int) error }); ok {
+		_ = tcp.SetWriteBuffer(listenerBuffer)
+	}
+	defer context.AfterFunc(ctx, func() { _ = conn.SetWriteDeadline(time.Now()) })()
+	write := func(text []byte) error {
+		if err := conn.SetWriteDeadline(time.Now().Add(listenerTimeout)); err != nil {
+			return err
+		}
+		if ctx.Err() != nil { // the deadline for it was just replaced
+			return ctx.Err()
+		}
+		_, err := conn.Write(text)
+		return err
+	}
+	if err := write(fmt.Appendf(nil, "%sretry: 1000\n%s", header, subscribed.Beat())); err != nil {
+		return err
+	}
+	beat := time.NewTimer(heartbeat)
+	defer beat.Stop()
+	for {
+		texts, changed, err := subscribed.Next(ctx)
+		if err != nil {
+			return err
+		}
+		for _, text := range texts {
+			if err := write(text); err != nil {
+				return err
+			}
+		}
+		if changed == nil {
+			continue
+		}
+		select {
+		case <-changed:
+		case <-beat.C:
+			if sockets.Check(conn) == sockets.Closed || !s.mayGoOn(session) {
+				return nil
+			}
+			if err := write(subscribed.Beat()); err != nil {
+				return err
+			}
+			beat.Reset(heartbeat)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// listeners counts the clients of live events, and ends them at shutdown.
+type listeners struct {
+	mu      sync.Mutex
+	closed  bool
+	cancels map[*listener]struct{}
+	running sync.WaitGroup
+}
+
+// listener is a client of live events.
+type listener struct {
+	ctx    context.Context // ends after maxListening, and at shutdown
+	cancel context.CancelFunc
+	all    *listeners
+}
+
+// add returns false if there are limit clients, or if the server shuts down.
+func (l *listeners) add(ctx context.Context, limit int) (*listener, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || len(l.cancels) >= limit {
+		return nil, false
+	}
+	if l.cancels == nil {
+		l.cancels = map[*listener]struct{}{}
+	}
+	n := &listener{all: l}
+	n.ctx, n.cancel = context.WithTimeout(ctx, maxListening)
+	l.cancels[n] = struct{}{}
+	l.running.Add(1)
+	return n, true
+}
+
+func (n *listener) done() {
+	n.cancel()
+	n.all.mu.Lock()
+	delete(n.all.cancels, n)
+	n.all.mu.Unlock()
+	n.all.running.Done()
+}
+
+func (l *listeners) count() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.cancels)
+}
+
+// close ends all streams, and waits for them.
+func (l *listeners) close() {
+	l.mu.Lock()
+	l.closed = true
+	for n := range l.cancels {
+		n.cancel()
+	}
+	l.mu.Unlock()
+	l.running.Wait()
+}

@@ -1,0 +1,232 @@
+package intake
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"spoor/engine"
+	"spoor/engine/deadletter"
+	"spoor/engine/event"
+	"spoor/engine/person"
+	"spoor/segment/batch"
+	"spoor/server/core/api"
+	"spoor/server/core/store"
+	"spoor/server/ingestion/governance"
+	"spoor/server/ingestion/ingest"
+)
+
+// Log makes events and identify calls durable: in the log of a server, or in the topic of a collector.
+type Log interface {
+	ingest.Log
+	// Identify commits one call. linked is false if the anonymousId belongs to another user. leftOut names the traits that exceed
+	// the limits of a person or of the store.
+	Identify(ctx context.Context, call *person.IdentifyCall) (linked bool, leftOut []string, index uint64, err error)
+	// IdentifyAll commits calls as one log entry, at most person.MaxCalls. erased holds the positions of calls that were ignored
+	// because the person was deleted.
+	IdentifyAll(ctx context.Context, calls []person.IdentifyCall) (erased []int, index uint64, err error)
+}
+
+// StoreLog is the Log of a server.
+type StoreLog struct {
+	store        *store.Store
+	lastReceived int64 // of the last proposed events; used only by stamp
+}
+
+// NewStoreLog returns the Log of a node.
+func NewStoreLog(s *store.Store) *StoreLog { return &StoreLog{store: s} }
+
+// rejectErased is the rejection of an event or identify call about a deleted person.
+var rejectErased = &event.Reject{Code: api.ErrErased.Code, Message: api.ErrErased.Message}
+
+// EventsEntry implements ingest.Log.
+func (l *StoreLog) EventsEntry(dst []byte, events *batch.Batch) []byte {
+	return engine.EventsEntry(dst, events)
+}
+
+// CommitEvents implements ingest.Log.
+func (l *StoreLog) CommitEvents(ctx context.Context, entry []byte) (v ingest.Verdicts, index uint64, err error) {
+	return l.commitEvents(ctx, entry, func(ctx context.Context, entry []byte) (engine.Result, uint64, error) {
+		return l.store.Log.ProposeInOrder(ctx, entry, func() { l.stamp(entry) })
+	})
+}
+
+// RestoreEvents stores events with the receivedAt that they have.
+func (l *StoreLog) RestoreEvents(ctx context.Context, entry []byte) (v ingest.Verdicts, index uint64, err error) {
+	return l.commitEvents(ctx, entry, l.store.Log.Propose)
+}
+
+const (
+	// maxAhead is how far receivedAt may be ahead of the clock before entries have to wait.
+	maxAhead = 10 * time.Second
+	// wrongClock is the difference from which an earlier clock must have been wrong.
+	wrongClock = time.Hour
+)
+
+// stamp gives new events a receivedAt after that of all earlier log entries, so that receivedAt is a position in
+// the order of the log: see query.Feed. Clocks step back, leaders change, and several entries may be on their way.
+// An entry takes a millisecond of its own; if there are more, they run ahead of the clock for a moment.
+func (l *StoreLog) stamp(entry []byte) {
+	now := l.store.Now().UnixMicro()
+	last := max(l.lastReceived, l.store.DB.LastReceived())
+	if last-now > wrongClock.Microseconds() {
+		last = min(l.lastReceived, now)
+	}
+	received := engine.ReceivedAt(entry)
+	if received <= last {
+		received = last - last%1000 + 1000
+		engine.SetReceivedAt(entry, received)
+	}
+	l.lastReceived = received
+	if received-now > maxAhead.Microseconds() {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func (l *StoreLog) commitEvents(
+	ctx context.Context, entry []byte, propose store.ProposeFunc,
+) (v ingest.Verdicts, index uint64, err error) {
+	result, index, err := l.store.ProposeWith(ctx, entry, propose)
+	if err != nil {
+		return v, 0, err
+	}
+	applied := result.Events
+	if applied == nil {
+		return v, 0, errors.New("apply events: there is no result")
+	}
+	v.Duplicate = applied.Duplicate
+	if applied.Refused == nil {
+		return v, index, nil
+	}
+	v.Refused = make([]*event.Reject, len(applied.Refused))
+	for row, reason := range applied.Refused {
+		v.Refused[row] = rejections[reason]
+	}
+	v.Letters, err = lettersOf(entry, applied.Refused)
+	return v, index, err
+}
+
+// rejections are the rejections that clients get for events that the engine refuses.
+var rejections = [...]*event.Reject{
+	engine.ErasedPerson: rejectErased,
+	engine.TooOld: {
+		Code:    governance.CodeTooOld,
+		Message: "the event is older than the eventIds that are still known, so it may be stored already; it was kept as a dead letter",
+	},
+	engine.TooFarAhead: {
+		Code:    governance.CodeTooFarAhead,
+		Message: "the event is too far in the future for its eventId to be remembered; it was kept as a dead letter",
+	},
+	engine.ExpiredEvent: {Code: "expired", Message: "the event is older than its retention period"},
+}
+
+// lettersOf returns the dead letters of events that the engine refused because of their time. Usually such
+// events become dead letters before they reach the log; these were overtaken by the clock. It returns nil
+// if there are none.
+func lettersOf(entry []byte, refused []engine.Refusal) (letters []*deadletter.Letter, err error) {
+	var events *batch.Batch
+	for row, reason := range refused {
+		if reason != engine.TooOld && reason != engine.TooFarAhead {
+			continue
+		}
+		if events == nil {
+			if events, err = engine.EventsOf(entry); err != nil {
+				return nil, err
+			}
+			letters = make([]*deadletter.Letter, events.N)
+		}
+		e := event.RowOf(events, row)
+		source := string(e.Source)
+		e.Source = nil // it is stored beside the event, not in its JSON
+		letters[row] = &deadletter.Letter{
+			ID:       string(e.ID),
+			Name:     string(e.Name),
+			Source:   source,
+			Reason:   rejections[reason].Code,
+			Message:  rejections[reason].Message,
+			Path:     "timestamp",
+			Received: events.ReceivedAt,
+			Event:    event.AppendJSON(nil, e),
+		}
+	}
+	return letters, nil
+}
+
+// CommitLetters implements ingest.Log.
+func (l *StoreLog) CommitLetters(ctx context.Context, bounds deadletter.Bounds,
+	encoded []byte,
+) (index uint64, err error) {
+	_, index, err = l.store.Propose(ctx, engine.DeadLettersEntry(bounds, encoded))
+	return index, err
+}
+
+// Identify implements Log.
+func (l *StoreLog) Identify(ctx context.Context, call *person.IdentifyCall) (linked bool, leftOut []string, index uint64,
+	err error,
+) {
+	kept, leftOut := withoutReserved(call)
+	result, index, err := l.store.Propose(ctx, engine.IdentifyEntry(kept))
+	if err != nil {
+		return false, nil, 0, err
+	}
+	applied := result.Identify
+	if len(applied) != 1 {
+		return false, nil, 0, fmt.Errorf("apply an identify call: got %d results", len(applied))
+	}
+	if applied[0].Refused {
+		return false, nil, 0, api.ErrErased
+	}
+	return applied[0].Linked, append(leftOut, applied[0].LeftOut...), index, nil
+}
+
+// IdentifyAll implements Log. It ignores consent, which only SetConsent may change.
+func (l *StoreLog) IdentifyAll(ctx context.Context,
+	calls []person.IdentifyCall,
+) (erased []int, index uint64, err error) {
+	kept := make([]person.IdentifyCall, len(calls))
+	for i := range calls {
+		kept[i], _ = withoutReserved(&calls[i])
+	}
+	return l.RestorePersons(ctx, kept)
+}
+
+// RestorePersons is like IdentifyAll, but also restores consent.
+func (l *StoreLog) RestorePersons(ctx context.Context,
+	calls []person.IdentifyCall,
+) (erased []int, index uint64, err error) {
+	result, index, err := l.store.Propose(ctx, engine.IdentifyEntry(calls...))
+	if err != nil {
+		return nil, 0, err
+	}
+	applied := result.Identify
+	if len(applied) != len(calls) {
+		return nil, 0, fmt.Errorf("apply %d identify calls: got %d results", len(calls), len(applied))
+	}
+	for i := range applied {
+		if applied[i].Refused {
+			erased = append(erased, i)
+		}
+	}
+	return erased, index, nil
+}
+
+// withoutReserved removes the traits from a call that only SetConsent and Assign may set.
+func withoutReserved(call *person.IdentifyCall) (kept person.IdentifyCall, leftOut []string) {
+	isReserved := func(trait event.Leaf) bool {
+		isConsent := trait.Path == person.ConsentTrait || strings.HasPrefix(trait.Path, person.ConsentTrait+".")
+		if !isConsent && !strings.HasPrefix(trait.Path, person.AssignmentPrefix) {
+			return false
+		}
+		name := batch.SplitPath(trait.Path)[0]
+		if !slices.Contains(leftOut, name) {
+			leftOut = append(leftOut, name)
+		}
+		return true
+	}
+	kept = *call
+	kept.Traits = slices.DeleteFunc(slices.Clone(call.Traits), isReserved)
+	return kept, leftOut
+}

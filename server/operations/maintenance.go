@@ -1,0 +1,236 @@
+package operations
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/valyala/fasthttp"
+
+	"spoor/cluster/datadir"
+	"spoor/engine"
+	"spoor/engine/erasure"
+	"spoor/engine/objstore"
+	"spoor/server/core/api"
+	"spoor/server/core/httpd"
+	"spoor/server/core/jobs"
+	"spoor/server/core/routing"
+)
+
+// Maintenance works on the files of this node, not on their content.
+type Maintenance interface {
+	// Flush writes the memtable to segments.
+	Flush(ctx context.Context) error
+	// Compact merges segments and removes earlier entries from the log.
+	Compact(ctx context.Context) error
+	// Backup writes a backup, in the default project of all projects, to the subdirectory name of the backup directory, or returns ErrNoBackupDir.
+	Backup(ctx context.Context, name string, progress engine.Progress) (*datadir.BackupReport, error)
+	// Verify reads every byte of the store, the log and snapshots. The report lists the damage.
+	Verify(ctx context.Context, progress engine.Progress) (*datadir.Report, error)
+	// Grep searches every byte of the data directory for texts, or returns ErrNoDataDir.
+	Grep(ctx context.Context, texts []string, progress engine.Progress) (*datadir.Found, error)
+	// BackupsWith returns how many backups may still have the data of a deletion.
+	BackupsWith(r *erasure.Record) int
+}
+
+// Errors of Maintenance.
+var (
+	ErrNoDataDir   error = api.Fail(http.StatusConflict, "no_data_dir", "the server keeps its data in memory and has no data directory")
+	ErrNoBackupDir error = api.Fail(http.StatusConflict, "no_backup_dir", "the server has no directory for backups; start it with --backup-dir DIR")
+)
+
+const (
+	maxCompactionTime = time.Hour
+	maxOperationTime  = 24 * time.Hour // of a verification or a backup
+	maxGrepTexts      = 100
+	maxGrepTextBytes  = 1024
+)
+
+func (a *API) postFlush(ctx *fasthttp.RequestCtx, _ httpd.Target) error {
+	if err := a.Maintenance.Flush(a.env.HTTP.Context()); err != nil {
+		return err
+	}
+	httpd.Respond(ctx, []byte(`{"flushed":true}`))
+	return nil
+}
+
+func (a *API) postCompact(ctx *fasthttp.RequestCtx, _ httpd.Target) error {
+	work, stop := a.env.HTTP.WhilePresent(ctx, maxCompactionTime)
+	defer stop()
+	err := a.Maintenance.Compact(work)
+	if errors.Is(err, api.ErrNotLeader) || errors.Is(err, api.ErrUnknown) {
+		return api.Fail(fasthttp.StatusServiceUnavailable, "no_leader",
+			"the files are merged, but truncating the log needs a leader, and none has responded; send the request again")
+	}
+	if err != nil {
+		return err
+	}
+	httpd.Respond(ctx, []byte(`{"compacted":true}`))
+	return nil
+}
+
+// compactions describes the compaction that runs now and the last one that failed, for the list of jobs.
+func (a *API) compactions() (running, failed *jobs.Work) {
+	if m, ok := a.env.Store.DB.Merging(); ok {
+		running = mergeJob(&m)
+	}
+	if m := a.env.Store.DB.FailedMerge(); m != nil {
+		failed = mergeJob(m)
+	}
+	return running, failed
+}
+
+func mergeJob(m *engine.Merge) *jobs.Work {
+	day := func(n int32) string { return time.Unix(int64(n)*24*60*60, 0).UTC().Format(time.DateOnly) }
+	name := fmt.Sprintf("%d files, %s", m.Files, day(m.First))
+	if m.Last > m.First {
+		name += " to " + day(m.Last)
+	}
+	return &jobs.Work{
+		ID:    "merge-" + strconv.FormatInt(m.Began.UnixNano(), 36),
+		Kind:  "merge",
+		Name:  name,
+		Unit:  "bytes",
+		Done:  m.Done,
+		Total: m.Bytes,
+		Began: m.Began,
+		Err:   m.Err,
+	}
+}
+
+// postVerify checks every byte of the store while it is in use. With {"grep":[...]} it searches for texts instead.
+func (a *API) postVerify(ctx *fasthttp.RequestCtx, to httpd.Target) error {
+	b, err := a.env.HTTP.ReadBody(ctx, to.MaxBody)
+	if err != nil {
+		return err
+	}
+	defer b.Release()
+	var request struct {
+		Grep []string `json:"grep"`
+	}
+	if len(b.Data) > 0 {
+		if err := api.ReadJSON(b.Data, &request, json.RejectUnknownMembers(true)); err != nil {
+			return err
+		}
+	}
+	if request.Grep == nil {
+		return a.runOperation(ctx, operation{
+			kind: "verify",
+			run: func(work context.Context, progress engine.Progress) (any, error) {
+				return a.Maintenance.Verify(work, progress)
+			},
+		})
+	}
+	badText := func(text string) bool { return text == "" || len(text) > maxGrepTextBytes }
+	if len(request.Grep) == 0 || len(request.Grep) > maxGrepTexts || slices.ContainsFunc(request.Grep, badText) {
+		return api.Fail(fasthttp.StatusBadRequest, "bad_grep", "grep must be a list of 1 to %d texts of 1 to %d bytes each",
+			maxGrepTexts, maxGrepTextBytes)
+	}
+	return a.runOperation(ctx, operation{
+		kind: "verify",
+		run: func(work context.Context, progress engine.Progress) (any, error) {
+			return a.Maintenance.Grep(work, request.Grep, progress)
+		},
+	})
+}
+
+// postBackup writes a backup to a directory of the server's machine.
+func (a *API) postBackup(ctx *fasthttp.RequestCtx, to httpd.Target) error {
+	b, err := a.env.HTTP.ReadBody(ctx, to.MaxBody)
+	if err != nil {
+		return err
+	}
+	defer b.Release()
+	var request struct {
+		Name string `json:"name"` // a subdirectory of the backup directory
+	}
+	if err := api.ReadJSON(b.Data, &request, json.RejectUnknownMembers(true)); err != nil {
+		return err
+	}
+	if err := httpd.CheckResourceName(request.Name); err != nil {
+		return err
+	}
+	if strings.HasPrefix(request.Name, ".") {
+		return api.Fail(fasthttp.StatusBadRequest, "bad_name", "the name of a backup must not start with a dot")
+	}
+	if request.Name == datadir.JournalDir || request.Name == datadir.ProjectsDir {
+		return api.Fail(fasthttp.StatusBadRequest, "bad_name", "the server needs the folder %s for itself; choose another name", request.Name)
+	}
+	run := func(work context.Context, progress engine.Progress) (any, error) {
+		wait, cancel := context.WithTimeout(work, 5*time.Second)
+		defer cancel()
+		_ = routing.CatchUp(wait, a.env.HTTP.Cluster) // without a leader, a backup of what is here is better than none
+		return a.Maintenance.Backup(work, request.Name, progress)
+	}
+	return a.runOperation(ctx, operation{kind: "backup", name: request.Name, run: run})
+}
+
+// operation is long work for an operator. It appears in the list of jobs.
+type operation struct {
+	kind string
+	name string
+	run  func(work context.Context, progress engine.Progress) (any, error)
+}
+
+// runOperation responds with a stream of progress, followed by the result. One operation runs at a time.
+func (a *API) runOperation(ctx *fasthttp.RequestCtx, op operation) error {
+	done, err := a.env.HTTP.Admission.StartOperation()
+	if err != nil {
+		return err
+	}
+	present, stop := a.env.HTTP.WhilePresent(ctx, maxOperationTime)
+	work, cancel := context.WithCancel(present)
+	conn := ctx.Conn() // ctx is reused after the handler has returned
+	path := string(ctx.Path())
+	stream := api.NewProgressStream(func() error { return conn.SetWriteDeadline(time.Now().Add(a.env.HTTP.WriteTimeout)) })
+	job := a.env.Jobs.Begin(op.kind+"-"+strconv.FormatInt(a.env.Now().UnixMilli(), 10), op.kind, op.name, "bytes", cancel)
+	run := func(report func(done, total int64)) (any, error) {
+		defer done() // before the response ends: the client may start the next one
+		result, err := op.run(work, func(done, total int64) {
+			report(done, total)
+			job.Told(done, total)
+		})
+		job.End(err)
+		return result, err
+	}
+	describe := func(err error) (code, message string) {
+		a.env.Log.Error("operation failed", "path", path, "error", err)
+		f := a.operationFailure(err)
+		return f.Code, f.Message
+	}
+	a.env.HTTP.Go(func() {
+		defer stop()
+		defer cancel()
+		stream.Run(run, describe)
+	})
+	if err := stream.Started(); err != nil {
+		return a.operationFailure(err)
+	}
+	ctx.Response.Header.SetContentType("application/x-ndjson")
+	ctx.Response.Header.Set("X-Content-Type-Options", "nosniff")
+	ctx.Response.SetBodyStream(stream, -1)
+	return nil
+}
+
+// operationFailure describes an error to an operator, who may see details that other clients may not.
+func (a *API) operationFailure(err error) *api.Failure {
+	f := a.env.HTTP.FailureOf(err)
+	var q *api.QueryError
+	switch {
+	case errors.As(err, &q):
+		return api.Fail(fasthttp.StatusBadRequest, q.Code, "%s", q.Message)
+	case errors.Is(err, objstore.ErrUnavailable):
+		return f
+	case errors.Is(err, engine.ErrDamaged):
+		return api.Fail(fasthttp.StatusInternalServerError, api.CodeDamaged, "%v", err)
+	case f.Status >= fasthttp.StatusInternalServerError && a.env.HTTP.Context().Err() == nil:
+		return api.Fail(fasthttp.StatusInternalServerError, "failed", "%v", err)
+	}
+	return f
+}
