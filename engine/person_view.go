@@ -48,8 +48,8 @@ func (p *Persons) Person(ordinal uint32) uint32 {
 	return p.x.Canon()[ordinal]
 }
 
-// Len returns the number of person ordinals.
-func (p *Persons) Len() int {
+// Persons returns the number of person ordinals. It hides that of Identity, which needs a snapshot.
+func (p *Persons) Persons() int {
 	p.x.RLock()
 	defer p.x.RUnlock()
 	return len(p.x.Canon())

@@ -309,14 +309,14 @@ func TestTooManyQueriesAreRefusedWithRetryAfter(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() {
-			r := n.post("/api/query", "count a")
+			r := n.post("/api/query", "trend count of a")
 			if r.status != 503 {
 				t.Errorf("a query beyond its time was answered with %d", r.status)
 			}
 		})
 	}
 	n.becomes("spoor_queries_running", 2)
-	r := n.post("/api/query", "count a")
+	r := n.post("/api/query", "trend count of a")
 	require.Equal(t, 429, r.status)
 	require.Equal(t, "1", r.header.Get("Retry-After"))
 	wg.Wait()

@@ -137,7 +137,7 @@ func TestShutdownCancelsLongQueries(t *testing.T) {
 	n := startWithQueries(t, server.Options{}.WithExporter(f), f.run)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for path, body := range map[string]string{"/api/query": "count a", "/api/events/export": ""} {
+	for path, body := range map[string]string{"/api/query": "trend count of a", "/api/events/export": ""} {
 		wg.Go(func() {
 			if r := n.post(path, body); r.status != 503 || r.errorCode(t) != "shutting_down" {
 				t.Errorf("%s was answered with %d", path, r.status)

@@ -50,7 +50,7 @@ func BenchmarkProfilesWhileEventsArrive(b *testing.B) {
 			}
 			for range 20 { // the latest people have just sent their first events
 				select {
-				case active <- uint32(db.Persons().Len() - 1 - rand.Intn(100)):
+				case active <- uint32(db.Persons().Persons() - 1 - rand.Intn(100)):
 				default:
 				}
 			}
@@ -64,7 +64,7 @@ func BenchmarkProfilesWhileEventsArrive(b *testing.B) {
 		require.NoError(b, unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t))
 		return time.Duration(t.Nano())
 	}
-	regulars := rand.Perm(db.Persons().Len())[:5000]
+	regulars := rand.Perm(db.Persons().Persons())[:5000]
 	for _, person := range regulars {
 		_, err := profiles.Read(context.Background(), set, uint32(person))
 		require.NoError(b, err)

@@ -39,7 +39,7 @@ func newFeatureStore(b *testing.B) (*engine.DB, *feature.Set, time.Time) {
 func BenchmarkProfiles(b *testing.B) {
 	db, set, now := newFeatureStore(b)
 	clock := func() time.Time { return now }
-	persons := db.Persons().Len()
+	persons := db.Persons().Persons()
 	read := func(b *testing.B, profiles *feature.Profiles, person int) {
 		_, err := profiles.Read(context.Background(), set, uint32(person))
 		require.NoError(b, err)
