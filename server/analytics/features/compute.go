@@ -42,7 +42,7 @@ func (f *Features) valuesAt(ctx context.Context, set *feature.Set, labels []feat
 // sampleIDs returns up to limit IDs of persons, evenly from all.
 func (f *Features) sampleIDs(limit int) []string {
 	persons := f.env.Store.DB.Persons()
-	n := persons.Len()
+	n := persons.Persons()
 	var ids []string
 	seen := map[uint32]bool{}
 	for i := range min(limit, n) {
