@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/go-json-experiment/json"
-	"gonum.org/v1/gonum/stat/distuv"
+	"gonum.org/v1/gonum/mathext"
 
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
@@ -150,7 +150,7 @@ func (m moments) detectable(split []float64) *float64 {
 	}
 	control := m.users * split[0] / 100
 	variant := m.users * slices.Min(split[1:]) / 100
-	z := distuv.UnitNormal.Quantile(1-falsePositives/2) + distuv.UnitNormal.Quantile(1-falseNegatives)
+	z := mathext.NormalQuantile(1-falsePositives/2) + mathext.NormalQuantile(1-falseNegatives)
 	change := z * math.Sqrt(m.variance*(1/control+1/variant)) / math.Abs(m.mean)
 	if math.IsInf(change, 0) || math.IsNaN(change) { // the square of a huge value has overflowed
 		return nil

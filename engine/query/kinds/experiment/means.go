@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"gonum.org/v1/gonum/mathext"
-	"gonum.org/v1/gonum/stat/distuv"
 
 	"spoor/engine/query/kernel"
 )
@@ -125,7 +124,7 @@ func (d *difference) value() float64 {
 
 func (d *difference) standardized() float64 { return d.value() / math.Sqrt(d.variance()) }
 
-func (d *difference) chanceToWin() float64 { return distuv.UnitNormal.CDF(d.standardized()) }
+func (d *difference) chanceToWin() float64 { return math.Erfc(-d.standardized()/math.Sqrt2) / 2 }
 
 // freedom returns the degrees of freedom by Welch and Satterthwaite.
 func (d *difference) freedom() float64 {
@@ -142,7 +141,9 @@ func (d *difference) pValue() float64 {
 
 // quantile is half the width of a 95 % interval in standard errors.
 func (d *difference) quantile() float64 {
-	return distuv.StudentsT{Sigma: 1, Nu: d.freedom()}.Quantile(0.975)
+	freedom := d.freedom()
+	x := mathext.InvRegIncBeta(freedom/2, 0.5, 0.05) // 5 % of Student's t are beyond it, on both sides together
+	return math.Sqrt(freedom * (1 - x) / x)
 }
 
 // lift is relative to the control's mean before it was adjusted.

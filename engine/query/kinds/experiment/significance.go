@@ -3,7 +3,7 @@ package experiment
 import (
 	"math"
 
-	"gonum.org/v1/gonum/stat/distuv"
+	"gonum.org/v1/gonum/mathext"
 )
 
 // proportion is how many of some persons converted.
@@ -19,7 +19,7 @@ func pValue(a, b proportion) (p float64, ok bool) {
 	if se == 0 {
 		return 0, false
 	}
-	return 2 * distuv.UnitNormal.Survival(math.Abs(a.rate()-b.rate())/se), true
+	return 1 - math.Erf(math.Abs(a.rate()-b.rate())/se/math.Sqrt2), true
 }
 
 // relativeLift is how much a's rate is above the control's, relative to it, with a 95 %
@@ -33,7 +33,7 @@ func relativeLift(a, control proportion) (lift float64, interval [2]float64, ok 
 	n1, n0 := float64(a.Users), float64(control.Users)
 	lift = p1/p0 - 1
 	se := math.Sqrt(p1*(1-p1)/n1/(p0*p0) + p0*(1-p0)/n0*p1*p1/(p0*p0*p0*p0))
-	z := distuv.UnitNormal.Quantile(0.975)
+	z := mathext.NormalQuantile(0.975)
 	return lift, [2]float64{lift - z*se, lift + z*se}, true
 }
 
@@ -81,5 +81,5 @@ func sampleRatioPValue(users []int, weights []float64) float64 {
 		d := float64(n) - want
 		chi += d * d / want
 	}
-	return distuv.ChiSquared{K: float64(len(users) - 1)}.Survival(chi)
+	return mathext.GammaIncRegComp(float64(len(users)-1)/2, chi/2) // the upper tail of chi-squared
 }
