@@ -101,7 +101,8 @@ scale-demo: build kafka s3 ## Run collectors, Kafka, a server, object storage, D
 OTHERSUITES := ^Test(Integration|Fault)_
 
 # $(call suite,PREFIX) runs a suite. It names only the packages that have such tests, because linking the others takes minutes.
-suite = $(TEST) -count=1 -run '^$(1)' $$($(GO) list -f '{{.Dir}}' ./... | while read -r dir; do if grep -qs '^func $(1)' "$$dir"/*_test.go; then echo "$$dir"; fi; done)
+# In reverse, the slowest one begins early: tools/spoor/reliability.
+suite = $(TEST) -count=1 -run '^$(1)' $$($(GO) list -f '{{.Dir}}' ./... | sort -r | while read -r dir; do if grep -qs '^func $(1)' "$$dir"/*_test.go; then echo "$$dir"; fi; done)
 
 test: ## Run the tests that need nothing but Go
 	@$(TEST) -skip '$(OTHERSUITES)' ./...
@@ -120,7 +121,7 @@ RACESKIP ?= ^TestIntegration_
 
 test-race: ## Test the packages RACE with the race detector; needs a C compiler
 	@CGO_ENABLED=1 $(TEST) -race -skip '$(RACESKIP)' $(RACE)
-	@cd sdk/go; CGO_ENABLED=1 $(TEST) -race -count=1 ./...
+	@$(if $(filter file,$(origin RACE)),cd sdk/go; CGO_ENABLED=1 $(TEST) -race -count=1 ./...)
 
 # Options of tools/trials instead of the scenarios in .ci/seeds, such as: make test-chaos TRIALS='-seed 17 -scenarios 1 -v'
 TRIALS ?=
