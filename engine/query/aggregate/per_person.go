@@ -130,10 +130,5 @@ func (s *PerPerson) List(i int) *kernel.Floats {
 // Persons returns the persons with a value in a cell, in no order.
 func (s *PerPerson) Persons(i int) []uint32 { return s.Cells[i].Persons }
 
-// ValueOf returns the value of a person in a cell; 0 if there is none.
-func (s *PerPerson) ValueOf(i int, person uint32) (v float64) {
-	if slot := s.Cells[i].find(person); slot != 0 {
-		v, _ = s.Inner.Value(int(slot))
-	}
-	return v
-}
+// Slot returns the cell of Inner that has the value of a person in a cell, or an empty one.
+func (s *PerPerson) Slot(i int, person uint32) uint32 { return s.Cells[i].find(person) }

@@ -1,8 +1,8 @@
 package feature
 
 import (
+	"slices"
 	"strings"
-	"time"
 
 	"spoor/engine/event"
 	"spoor/engine/person"
@@ -14,66 +14,29 @@ import (
 type Cohort struct {
 	Name string
 	*parser.Membership
+	meets func(traits []event.Leaf) bool
 }
 
 // NewCohort returns the cohort of a query. ok is false if it depends on anything else.
 func NewCohort(name string, q *parser.Query) (c *Cohort, ok bool) {
 	m, ok := q.Membership()
-	return &Cohort{Name: name, Membership: m}, ok
+	if !ok {
+		return nil, false
+	}
+	compiler := scan.Compiler{Location: m.Count.Location(), Coerce: true}
+	meets, err := scan.Predicate(m.Traits, func(e parser.Expr) (func([]event.Leaf) bool, error) {
+		field, test, negated := compiler.Test(e)
+		path := person.TraitPath(field.Path)
+		return func(traits []event.Leaf) bool {
+			return negated != slices.ContainsFunc(traits, func(own event.Leaf) bool { // an object has its members below its path
+				return own.Path == path && test.Accepts(&own) || test.Object && strings.HasPrefix(own.Path, path+".")
+			})
+		}, nil
+	})
+	return &Cohort{Name: name, Membership: m, meets: meets}, err == nil
 }
 
 // has reports whether a person is a member.
-func (c *Cohort) has(own []event.Leaf, count, any int64) bool {
-	t := traits{leaves: own, location: c.Count.Location()}
-	return c.Has(count, any) && t.meet(c.Traits)
-}
-
-// traits are those of one person.
-type traits struct {
-	leaves   []event.Leaf
-	location *time.Location // of times in conditions
-}
-
-// meet reports whether the traits meet a condition; nil is always met.
-func (t traits) meet(e parser.Expr) bool {
-	switch e := e.(type) {
-	case nil:
-		return true
-	case *parser.And:
-		for _, term := range e.Terms {
-			if !t.meet(term) {
-				return false
-			}
-		}
-		return true
-	case *parser.Or:
-		for _, term := range e.Terms {
-			if t.meet(term) {
-				return true
-			}
-		}
-		return false
-	case *parser.Not:
-		return !t.meet(e.Term)
-	}
-	// The compiler makes a test of the expression, and negates its filter for !=.
-	passed := false
-	test := &scan.Filter{}
-	compiler := scan.Compiler{Location: t.location, Coerce: true, Where: func(f *parser.Field, is scan.Test) *scan.Filter {
-		passed = t.pass(person.TraitPath(f.Path), &is)
-		return test
-	}}
-	filter, err := compiler.Filter(e)
-	return err == nil && passed == (filter == test)
-}
-
-// pass reports whether the value at a path passes a test. An object has its members below the path.
-func (t traits) pass(path string, test *scan.Test) bool {
-	for i := range t.leaves {
-		own := &t.leaves[i]
-		if own.Path == path && test.Accepts(own) || test.Object && strings.HasPrefix(own.Path, path+".") {
-			return true
-		}
-	}
-	return false
+func (c *Cohort) has(traits []event.Leaf, count, any int64) bool {
+	return c.Has(count, any) && c.meets(traits)
 }

@@ -8,6 +8,7 @@ import (
 	"spoor/engine"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
+	"spoor/engine/query/source"
 	"spoor/segment"
 )
 
@@ -36,19 +37,12 @@ type reader struct {
 // stream is the events that some features select, with the field that they read.
 type stream struct {
 	*Feature // one of them
-	events   []alternative
+	events   source.Selection
 	value    scan.Field
 	groups   *scan.Groups
 	codes    []uint32 // by group: the index of its value in the history
 	isNamed  bool     // names decide the order at equal times
 	earliest int64    // earlier events are not needed
-}
-
-// alternative is an event that a feature selects.
-type alternative struct {
-	any   bool
-	name  string
-	where *scan.Filter
 }
 
 // open compiles the conditions of features. now is the earliest time for which values are needed.
@@ -77,7 +71,7 @@ func (r *reader) open(view *engine.View, identity scan.Identity, persons scan.Pe
 			if err != nil {
 				return err
 			}
-			out.events = append(out.events, alternative{any: f.Of.Alternatives[a].Any, name: f.Of.Alternatives[a].Name, where: where})
+			out.events.Alternatives = append(out.events.Alternatives, source.Alternative{Any: f.Of.Alternatives[a].Any, Name: f.Of.Alternatives[a].Name, Where: where})
 		}
 	}
 	return nil
@@ -92,28 +86,13 @@ func fieldOf(of *Feature, f *parser.Field) scan.Field {
 	return out
 }
 
-// match returns the condition for events of a name. ok is false if the stream takes none of them.
-func (f *stream) match(name string) (where *scan.Filter, ok bool) {
-	var filters []*scan.Filter
-	for _, e := range f.events {
-		switch {
-		case !e.any && e.name != name:
-		case e.where == nil:
-			return nil, true
-		default:
-			filters = append(filters, e.where)
-		}
-	}
-	return scan.Or(filters...), len(filters) > 0
-}
-
 // readersOf returns how many streams need events of a section.
 func (r *reader) readersOf(s *segment.Section) (n int) {
 	if s.Erased() {
 		return 0
 	}
 	for i := range r.streams {
-		if _, ok := r.streams[i].match(s.Event()); ok && s.MaxTime() >= r.streams[i].earliest {
+		if _, ok := r.streams[i].events.Match(s.Event()); ok && s.MaxTime() >= r.streams[i].earliest {
 			n++
 		}
 	}
@@ -132,7 +111,7 @@ func (r *reader) rows(s *segment.Section, from, to int, histories []history, own
 	isRead := false
 	for i := range r.streams {
 		f := &r.streams[i]
-		where, ok := f.match(s.Event())
+		where, ok := f.events.Match(s.Event())
 		if !ok || s.MaxTime() < f.earliest {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 	"spoor/engine"
 	"spoor/engine/query/aggregate"
 	"spoor/engine/query/scan"
+	"spoor/engine/query/source"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -63,7 +64,7 @@ type Values struct {
 // eventsAtOnce is about how many events a worker of a training set holds in memory, 40 bytes each.
 const eventsAtOnce = 1 << 19
 
-// TrainingSet returns the features of people as they were known at the times of labels: from events with an earlier timestamp
+// TrainingSet returns the features of persons as they were known at the times of labels: from events with an earlier timestamp
 // that had been received by then. Of an unknown person, they are those of somebody without events.
 //
 // An event of an anonymousId counts for a user from the time on at which the first event with both ids was received. If only an
@@ -110,7 +111,7 @@ func (f *Feature) readsNumbers(view *engine.View) (bool, error) {
 	}
 	s := stream{Feature: f}
 	for _, of := range f.Of.Alternatives {
-		s.events = append(s.events, alternative{any: of.Any, name: of.Name})
+		s.events.Alternatives = append(s.events.Alternatives, source.Alternative{Any: of.Any, Name: of.Name})
 	}
 	numbers := false
 	for _, r := range view.Segments {
@@ -119,7 +120,7 @@ func (f *Feature) readsNumbers(view *engine.View) (bool, error) {
 		}
 		sections := r.Sections()
 		for i := range sections {
-			if _, ok := s.match(sections[i].Event()); !ok || view.Gone(&sections[i]) {
+			if _, ok := s.events.Match(sections[i].Event()); !ok || view.Gone(&sections[i]) {
 				continue
 			}
 			columns, err := sections[i].Columns(f.Field.Path)
@@ -140,7 +141,7 @@ func (f *Feature) readsNumbers(view *engine.View) (bool, error) {
 	return numbers, nil
 }
 
-// training computes a training set. Each worker takes the labels of a range of people.
+// training computes a training set. Each worker takes the labels of a range of persons.
 type training struct {
 	ctx      context.Context
 	view     *engine.View
@@ -182,7 +183,7 @@ func (t *training) compute(label int, events []history, at int64) {
 	}
 }
 
-// split divides the labels, so that each piece has people with about eventsAtOnce events.
+// split divides the labels, so that each piece has persons with about eventsAtOnce events.
 func (t *training) split() (pieces [][]asked, err error) {
 	r := &reader{}
 	if err := r.open(t.view, t.view.Identity, scan.Persons{}, t.set, t.earliest); err != nil {
@@ -255,9 +256,9 @@ func (t *training) run(pieces [][]asked) error {
 	return failed
 }
 
-// piece computes the labels of some people, who are in order.
+// piece computes the labels of some persons, who are in order.
 func (t *training) piece(r *reader, labels []asked) error {
-	p := newPeople(t.view.Identity, labels)
+	p := newPersons(t.view.Identity, labels)
 	earliest := int64(math.MaxInt64)
 	for _, a := range labels {
 		earliest = min(earliest, a.at)
@@ -387,7 +388,7 @@ func knownTo(events []observation, asked uint32, since map[uint32]int64) []obser
 }
 
 // linkedSince returns, by device, when the first event was received that has the device and its user.
-func (t *training) linkedSince(r *reader, p *people) (map[uint32]int64, error) {
+func (t *training) linkedSince(r *reader, p *persons) (map[uint32]int64, error) {
 	since := map[uint32]int64{}
 	all := func(s *segment.Section) bool { return !s.Erased() }
 	err := p.eachRange(r.w.Stop, t.view, all, &r.scratch, func(s *segment.Section, from, to int) error {
@@ -417,19 +418,19 @@ func (t *training) linkedSince(r *reader, p *people) (map[uint32]int64, error) {
 	return since, err
 }
 
-// people are those of some labels.
-type people struct {
+// persons are those of some labels.
+type persons struct {
 	persons scan.Persons
 	wanted  []bool // by person, from persons.Lo
 	// spans are ranges of the ordinals with which their events may have been written.
 	spans []scan.Persons
 }
 
-// nearPersons is how many people in between are read with two others, instead of looking up each of the two.
+// nearPersons is how many persons in between are read with two others, instead of looking up each of the two.
 const nearPersons = 256
 
-func newPeople(identity *engine.Identity, labels []asked) *people {
-	p := &people{persons: scan.Persons{Lo: labels[0].person, Hi: labels[len(labels)-1].person + 1}}
+func newPersons(identity *engine.Identity, labels []asked) *persons {
+	p := &persons{persons: scan.Persons{Lo: labels[0].person, Hi: labels[len(labels)-1].person + 1}}
 	p.wanted = make([]bool, p.persons.Hi-p.persons.Lo)
 	var ordinals []uint32
 	for _, a := range labels {
@@ -449,12 +450,12 @@ func newPeople(identity *engine.Identity, labels []asked) *people {
 	return p
 }
 
-func (p *people) has(person uint32) bool {
+func (p *persons) has(person uint32) bool {
 	return p.persons.Has(person) && p.wanted[person-p.persons.Lo]
 }
 
-// eachRange calls f with the rows of the people in each section that is needed.
-func (p *people) eachRange(stop func() error, view *engine.View, needs func(s *segment.Section) bool, x *segment.Scratch,
+// eachRange calls f with the rows of the persons in each section that is needed.
+func (p *persons) eachRange(stop func() error, view *engine.View, needs func(s *segment.Section) bool, x *segment.Scratch,
 	f func(s *segment.Section, from, to int) error,
 ) error {
 	for _, r := range view.Segments {

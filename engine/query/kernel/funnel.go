@@ -16,12 +16,55 @@ const none = math.MinInt64 / 4
 // Funnel finds how far each person gets in a funnel of ordered steps. No event may match two steps, unless
 // Untied is set; Chain does not need that.
 //
-// For each person and step, it keeps the latest start of a chain that reached the step. A later start is never
-// worse, because more of the window is left. So a day is one pass per step: the rows of step k meet the rows that
-// reached step k-1, ordered by person and time, and take over the latest start before them.
+// A chain is a series of one person's events, one for each of the first steps, with times that never fall and that all lie
+// within the window of the first. A person with many events has a huge number of chains. The kernel keeps one for each step.
 //
-// Days come in order. Begin takes the rows of the first step of a day, Step those of each other step, and End ends
-// the day. Callers can skip steps that are not Live, and persons that are not Wanted.
+// # Why one start per step is enough
+//
+// Whether an event at time t continues a chain depends on two things: the chain has reached the step before by t, and
+// t - start <= window. Of the chains that have reached a step by t, the one with the latest start passes that test whenever
+// any of them does, and hands the same start on. So the latest start for each person and step is all the state there is.
+// Nothing ever has to be expired: a start that is too old just fails the test.
+//
+// # Why a day is one pass per step
+//
+// Segments store the events of one name and day together, sorted by person and time. Merging the steps into one timeline
+// would cost more than the funnel itself, so the kernel never does. It takes all rows of step k at once, and merges
+// them with the rows that reached step k-1 today:
+//
+//	reached step k-1, today   ann 09:00 (start 08:00)   ann 11:00 (start 10:30)
+//	rows of step k            ann 08:30   ann 10:00     ann 12:00
+//	start that each gets      carried     08:00         10:30
+//
+// A row takes the start of the last row before it in that list, if that is of the same person, and otherwise the start that
+// was carried over from earlier days. The last row is enough, because a person's starts never fall along a list: at the first
+// step they are the sorted times themselves, and each later list copies them in order from the one before, after the
+// carried start, which is no later than any of today's. The rows that pass the window test are the list for step k+1.
+//
+// The order of the writes matters. The carried starts of step k-1 must still be those of yesterday while step k reads
+// them, or an event in the morning would continue a chain of the evening. So Step stores today's starts of step k-1 only after
+// its pass.
+//
+// Rows with equal times continue each other in the order of the steps, not of their arrival, which is random. That is why an
+// event must not match two steps: it would continue its own chain. With Untied, equal keys mean the same event, so the
+// comparison becomes strict and the restriction goes away.
+//
+// # What can be skipped
+//
+// A person counts for a step, with the time since the start, the first time that a row reaches it. Later rows change neither,
+// but they can bring a later start that a further step needs. Once a person has reached the last step, nothing can change,
+// and a person who has never reached step k-1 has no use for rows of step k. Wanted lists the others, so that the scan need not
+// decode the rest. If no row reached step k-1 today and even the latest carried start is out of the window at midnight, Live
+// skips the step for everybody.
+//
+// # Where this ends
+//
+// The argument needs a later start never to be worse, and a chain to have no other state. Exclusions, strict order, limits
+// between steps, optional steps and held values each break that. Chain and Search then walk through one person's
+// events instead; package funnel chooses.
+//
+// All state is in flat arrays by person, so ranges of persons share nothing and need no locks. Days come in order. Begin takes
+// the rows of the first step of a day, Step those of each other step, and End ends the day.
 type Funnel struct {
 	// Untied promises that no person has two events with the same time. Then rows with the same key are one event, which
 	// serves one step only. Reset clears it.

@@ -63,16 +63,17 @@ func Closest(word string, candidates []string) string {
 		if len(c) > len(word)+2 || len(word) > len(c)+2 {
 			continue
 		}
-		if d := editDistance(lower, strings.ToLower(c)); d < bestDistance {
+		if d := EditDistance(lower, strings.ToLower(c)); d < bestDistance {
 			best, bestDistance = c, d
 		}
 	}
 	return best
 }
 
-// editDistance returns the number of insertions, deletions, replacements and swaps that turn a into b (optimal
-// string alignment).
-func editDistance(a, b string) int {
+// EditDistance returns the number of insertions, deletions, replacements and swaps that turn a into b (optimal
+// string alignment). Of very long words, it compares the beginnings.
+func EditDistance(a, b string) int {
+	a, b = a[:min(len(a), maxNearestBytes)], b[:min(len(b), maxNearestBytes)]
 	var rows [3][maxNearestBytes + 1]int
 	before := &rows[0]
 	last := &rows[1]

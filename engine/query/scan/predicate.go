@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"spoor/engine/query/dfa"
@@ -189,4 +190,33 @@ func matcher(e *parser.Match) func([]byte) bool {
 		return func(t []byte) bool { return bytes.HasSuffix(t, want) }
 	}
 	return e.Regexp.Match
+}
+
+// Predicate compiles a condition for one thing at a time, such as the traits of a person, instead of columns of events. leaf
+// compiles each term that is not `and`, `or` or `not`, usually with Compiler.Test. A nil condition always holds.
+func Predicate[T any](e parser.Expr, leaf func(parser.Expr) (func(T) bool, error)) (func(T) bool, error) {
+	var terms []parser.Expr
+	deciding := false // a term with this result decides the whole
+	switch e := e.(type) {
+	case nil:
+	case *parser.And:
+		terms = e.Terms
+	case *parser.Or:
+		terms, deciding = e.Terms, true
+	case *parser.Not:
+		term, err := Predicate(e.Term, leaf)
+		return func(v T) bool { return !term(v) }, err
+	default:
+		return leaf(e)
+	}
+	all := make([]func(T) bool, len(terms))
+	for i, term := range terms {
+		var err error
+		if all[i], err = Predicate(term, leaf); err != nil {
+			return nil, err
+		}
+	}
+	return func(v T) bool {
+		return slices.ContainsFunc(all, func(holds func(T) bool) bool { return holds(v) == deciding }) == deciding
+	}, nil
 }

@@ -30,7 +30,7 @@ func (x *Source) keepFirst(s *Selection, sel *parser.EventSel) error {
 		return err
 	}
 	for i := range s.Alternatives {
-		s.Alternatives[i].where = scan.And(s.Alternatives[i].where, first, then)
+		s.Alternatives[i].Where = scan.And(s.Alternatives[i].Where, first, then)
 		x.noteOrderTests(sel.FirstWhere, s.Alternatives[i])
 	}
 	return nil
@@ -57,19 +57,11 @@ func (x *Source) findFirst(s *Selection) (scan.RowSet, error) {
 	var mu sync.Mutex
 	return found, x.Parallel(ranges, func(_ int, w *scan.Worker) error {
 		own := scan.RowSet{}
-		var keys scan.Keys
+		keys := DayKeys{WithRows: true}
 		for d := range days {
-			if err := x.Err(); err != nil {
+			if err := x.ReadKeys(w, &days[d], s, times, &keys); err != nil {
 				return err
 			}
-			parts, err := x.Parts(&days[d], s, times)
-			if err != nil {
-				return err
-			}
-			if err := w.Keys(days[d].Number, parts, times, true, &keys); err != nil {
-				return err
-			}
-			x.Counters.Rows.Add(int64(len(keys.K)))
 			for i, k := range keys.K {
 				person := segment.KeyPerson(k)
 				if seen.Has(person) {
@@ -79,11 +71,11 @@ func (x *Source) findFirst(s *Selection) (scan.RowSet, error) {
 				// Compaction does not keep the order of different events at the same time, so their names decide.
 				first := i
 				for next := i + 1; next < len(keys.K) && keys.K[next] == k; next++ {
-					if parts[keys.Part[next]].S.Event() < parts[keys.Part[first]].S.Event() {
+					if keys.Parts[keys.Part[next]].S.Event() < keys.Parts[keys.Part[first]].S.Event() {
 						first = next
 					}
 				}
-				own.Add(parts[keys.Part[first]].S, int(keys.Row[first]))
+				own.Add(keys.Parts[keys.Part[first]].S, int(keys.Row[first]))
 			}
 		}
 		mu.Lock()

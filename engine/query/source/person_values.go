@@ -173,7 +173,7 @@ func (x *Source) daysOfFiles(wanted func(r *segment.Reader) bool) []Day {
 func (x *Source) addPersonValues(v *personValues, f *parser.Field, days []Day) error {
 	plain := parser.NewField(f.Scope, f.Keys...)
 	hasValue := scan.Where(x.Field(&plain), scan.AnyValue())
-	sel := &Selection{Alternatives: []Alternative{{Any: true, where: hasValue}}}
+	sel := &Selection{Alternatives: []Alternative{{Any: true, Where: hasValue}}}
 	first, last := int64(days[0].Number), int64(days[len(days)-1].Number)
 	times := scan.Times{From: first * segment.MicrosPerDay, To: (last + 1) * segment.MicrosPerDay}
 	if v.isLatest {
@@ -232,7 +232,7 @@ type personValueReader struct {
 	isLatest bool
 	groups   *scan.Tuples
 	fields   []scan.Field
-	keys     scan.Keys
+	keys     DayKeys
 	chosen   scan.Keys
 	codes    []uint32
 }
@@ -245,21 +245,12 @@ func (r *personValueReader) read(days []Day, sel *Selection, times scan.Times, f
 	for i := range missing {
 		missing[i] = ^uint64(0)
 	}
+	r.keys.WithRows, r.keys.Wanted = true, missing
 	for d := range days {
-		if err := r.x.Err(); err != nil {
+		if err := r.x.ReadKeys(r.w, &days[d], sel, times, &r.keys); err != nil {
 			return err
 		}
-		parts, err := r.x.Parts(&days[d], sel, times)
-		if err != nil {
-			return err
-		}
-		if len(parts) == 0 {
-			continue
-		}
-		if err := r.w.KeysOf(missing, days[d].Number, parts, times, true, &r.keys); err != nil {
-			return err
-		}
-		r.x.Counters.Rows.Add(int64(len(r.keys.K)))
+		parts := r.keys.Parts
 		r.choose(parts)
 		r.codes = slices.Grow(r.codes[:0], len(r.chosen.K))[:len(r.chosen.K)]
 		if err := r.groups.Rows(r.w, parts, &r.chosen, r.fields, r.codes); err != nil {

@@ -92,11 +92,11 @@ func (x *Source) mask(s *segment.Section) (erasure.Mask, error) {
 }
 
 // GroupRows returns the number of the group of each row.
-func (x *Source) GroupRows(w *scan.Worker, parts []scan.Part, keys *scan.Keys, groups *scan.Tuples,
+func (x *Source) GroupRows(w *scan.Worker, keys *DayKeys, groups *scan.Tuples,
 	dst []uint32,
 ) ([]uint32, error) {
 	dst = slices.Grow(dst[:0], len(keys.K))[:len(keys.K)]
-	if err := groups.Rows(w, parts, keys, x.ByFields(), dst); err != nil {
+	if err := groups.Rows(w, keys.Parts, &keys.Keys, x.ByFields(), dst); err != nil {
 		return nil, err
 	}
 	return dst, x.CheckGroups(groups)
@@ -272,20 +272,35 @@ func (x *Source) dayFiles(d *Day, sels, voids []*Selection, everything bool,
 func (x *Source) EachKeys(w *scan.Worker, days []Day, sel *Selection, times scan.Times,
 	each func(day int32, keys []uint64),
 ) error {
-	var keys scan.Keys
+	var keys DayKeys
 	for d := range days {
-		if err := x.Err(); err != nil {
+		if err := x.ReadKeys(w, &days[d], sel, times, &keys); err != nil {
 			return err
 		}
-		parts, err := x.Parts(&days[d], sel, times)
-		if err != nil {
-			return err
-		}
-		if err := w.Keys(days[d].Number, parts, times, false, &keys); err != nil {
-			return err
-		}
-		x.Counters.Rows.Add(int64(len(keys.K)))
 		each(days[d].Number, keys.K)
 	}
 	return nil
+}
+
+// DayKeys reads the keys of the selected events of a day for one worker, and keeps its buffers.
+type DayKeys struct {
+	scan.Keys
+	// WithRows says where each event is in Parts, to read its fields.
+	WithRows bool
+	// Wanted, if not nil, has a bit for each person of the worker whose events are needed.
+	Wanted []uint64
+	Parts  []scan.Part
+}
+
+// ReadKeys replaces the keys with those of a day, sorted by person and time.
+func (x *Source) ReadKeys(w *scan.Worker, d *Day, sel *Selection, times scan.Times, k *DayKeys) (err error) {
+	if err := x.Err(); err != nil {
+		return err
+	}
+	if k.Parts, err = x.Parts(d, sel, times); err != nil {
+		return err
+	}
+	err = w.KeysOf(k.Wanted, d.Number, k.Parts, times, k.WithRows, &k.Keys)
+	x.Counters.Rows.Add(int64(len(k.K)))
+	return err
 }

@@ -19,7 +19,7 @@ type Selection struct {
 type Alternative struct {
 	Any   bool
 	Name  string
-	where *scan.Filter
+	Where *scan.Filter
 	// Except, if not nil, selects events that the alternative leaves out.
 	Except *Selection
 }
@@ -30,16 +30,16 @@ func (a *Alternative) filter(name string) (where *scan.Filter, ok bool) {
 		return nil, false
 	}
 	if a.Except == nil {
-		return a.where, true
+		return a.Where, true
 	}
 	except, some := a.Except.Match(name)
 	switch {
 	case !some:
-		return a.where, true
+		return a.Where, true
 	case except == nil:
 		return nil, false
 	}
-	return scan.And(a.where, scan.Not(except)), true
+	return scan.And(a.Where, scan.Not(except)), true
 }
 
 // Select compiles a selection, including the `where` and `user` clauses of the query.
@@ -65,7 +65,7 @@ func (x *Source) Select(sel *parser.EventSel) (*Selection, error) {
 		if _, known := x.names[m.Name]; !m.Any && !known {
 			x.Warn("no event is named %q%s", m.Name, didYouMean(m.Name, maps.Keys(x.names)))
 		}
-		s.Alternatives = append(s.Alternatives, Alternative{Any: m.Any, Name: m.Name, where: scan.And(own, common)})
+		s.Alternatives = append(s.Alternatives, Alternative{Any: m.Any, Name: m.Name, Where: scan.And(own, common)})
 		x.noteOrderTests(sel.Predicate(i), s.Alternatives[i])
 		x.noteOrderTests(x.Query.Where, s.Alternatives[i])
 	}
@@ -82,7 +82,7 @@ func (x *Source) Select(sel *parser.EventSel) (*Selection, error) {
 func (s *Selection) And(f *scan.Filter) *Selection {
 	both := &Selection{Alternatives: slices.Clone(s.Alternatives), conditions: s.conditions}
 	for i := range both.Alternatives {
-		both.Alternatives[i].where = scan.And(f, both.Alternatives[i].where)
+		both.Alternatives[i].Where = scan.And(f, both.Alternatives[i].Where)
 	}
 	return both
 }
@@ -108,11 +108,11 @@ func (s *Selection) Match(name string) (where *scan.Filter, ok bool) {
 
 // Plain reports whether the selection consists of whole sections.
 func (s *Selection) Plain() bool {
-	return !slices.ContainsFunc(s.Alternatives, func(a Alternative) bool { return a.where != nil })
+	return !slices.ContainsFunc(s.Alternatives, func(a Alternative) bool { return a.Where != nil })
 }
 
 func (s *Selection) isAll() bool {
-	return len(s.Alternatives) == 1 && s.Alternatives[0].Any && s.Alternatives[0].where == nil
+	return len(s.Alternatives) == 1 && s.Alternatives[0].Any && s.Alternatives[0].Where == nil
 }
 
 // EveryEvent is the selection `any`.

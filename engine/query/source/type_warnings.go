@@ -62,7 +62,7 @@ func (x *Source) TypeWarnings() (warnings []string, err error) {
 			continue
 		}
 		events := t.events
-		events.where = x.where(&t.compare.Field, test)
+		events.Where = x.where(&t.compare.Field, test)
 		n, err := x.countEvents(&Selection{Alternatives: []Alternative{events}}, times)
 		if err != nil {
 			return nil, err

@@ -136,36 +136,15 @@ func didYouMean(name string, names iter.Seq[string]) string {
 func Nearest(name string, names iter.Seq[string]) string {
 	best, bestDistance := "", 1+len(name)/3
 	for known := range names {
-		if d := distance(strings.ToLower(known), strings.ToLower(name), bestDistance); d < bestDistance ||
+		if max(len(known)-len(name), len(name)-len(known)) > bestDistance {
+			continue
+		}
+		if d := parser.EditDistance(strings.ToLower(known), strings.ToLower(name)); d < bestDistance ||
 			d == bestDistance && known < best {
 			best, bestDistance = known, d
 		}
 	}
 	return best
-}
-
-// distance returns the edit distance of two texts, or limit+1 if it is greater.
-func distance(a, b string, limit int) int {
-	if len(a)-len(b) > limit || len(b)-len(a) > limit {
-		return limit + 1
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		diagonal := row[0]
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := diagonal
-			if a[i-1] != b[j-1] {
-				cost++
-			}
-			diagonal = row[j]
-			row[j] = min(cost, row[j]+1, row[j-1]+1)
-		}
-	}
-	return row[len(b)]
 }
 
 // LastWarnings warns of `last 3m` in a query that looks for months. Live views have short periods, or round numbers of

@@ -22,7 +22,7 @@ type condition struct {
 }
 
 // predicate decides a condition for the attributes of a person.
-type predicate func(attributes map[string]any) bool
+type predicate = func(attributes map[string]any) bool
 
 // Attributes that only the server knows.
 const (
@@ -50,23 +50,16 @@ func readCondition(text string) (*condition, error) {
 		where = q.Where
 	}
 	var err error
-	c.holds, err = c.compile(where)
+	c.holds, err = scan.Predicate(where, c.compile)
 	c.exported = export(where)
 	return c, err
 }
 
 var compiler = scan.Compiler{Location: time.UTC, Coerce: true}
 
+// compile compiles a test of an attribute or of a cohort.
 func (c *condition) compile(e parser.Expr) (predicate, error) {
-	switch e := e.(type) {
-	case *parser.And:
-		return c.combine(e.Terms, false)
-	case *parser.Or:
-		return c.combine(e.Terms, true)
-	case *parser.Not:
-		term, err := c.compile(e.Term)
-		return func(attributes map[string]any) bool { return !term(attributes) }, err
-	case *parser.InCohort:
+	if e, ok := e.(*parser.InCohort); ok {
 		name := cohortName(e)
 		if !slices.ContainsFunc(c.cohorts, func(other *parser.InCohort) bool { return cohortName(other) == name }) {
 			c.cohorts = append(c.cohorts, e)
@@ -96,20 +89,6 @@ func (c *condition) compile(e parser.Expr) (predicate, error) {
 			}
 		}
 		return test.AcceptsValue(found) != negated
-	}, nil
-}
-
-// combine joins terms. One that has the deciding result decides the whole: false for `and`, true for `or`.
-func (c *condition) combine(terms []parser.Expr, deciding bool) (predicate, error) {
-	all := make([]predicate, len(terms))
-	for i, term := range terms {
-		var err error
-		if all[i], err = c.compile(term); err != nil {
-			return nil, err
-		}
-	}
-	return func(attributes map[string]any) bool {
-		return slices.ContainsFunc(all, func(holds predicate) bool { return holds(attributes) == deciding }) == deciding
 	}, nil
 }
 

@@ -272,28 +272,21 @@ func (x *plan) sweepTouches(w *scan.Worker, days []source.Day, conversion, touch
 	last := kernel.NewLastTouch(w.Persons.Lo, w.Persons.Hi)
 	touches := touchReader{
 		x: x, w: w, sel: touch, times: scan.Times{From: x.From - lookback, To: x.To},
-		groups: c.groups,
+		groups: c.groups, rows: source.DayKeys{WithRows: true},
 	}
 	times := x.Times()
-	var keys scan.Keys
+	keys := source.DayKeys{WithRows: value != nil}
 	var worth []float64
 	for d := range days {
-		if err := x.Err(); err != nil {
-			return err
-		}
 		if err := touches.read(&days[d]); err != nil {
 			return err
 		}
-		parts, err := x.Parts(&days[d], conversion, times)
-		if err != nil {
+		if err := x.ReadKeys(w, &days[d], conversion, times, &keys); err != nil {
 			return err
 		}
-		if err := w.Keys(days[d].Number, parts, times, value != nil, &keys); err != nil {
-			return err
-		}
-		x.Counters.Rows.Add(int64(len(keys.K)))
 		if value != nil {
-			if worth, err = w.Numbers(parts, &keys, *value, worth); err != nil {
+			var err error
+			if worth, err = w.Numbers(keys.Parts, &keys.Keys, *value, worth); err != nil {
 				return err
 			}
 		}
@@ -328,7 +321,7 @@ type touchReader struct {
 	groups *scan.Tuples
 	counts []bool // by tag: it is a channel
 
-	rows scan.Keys
+	rows source.DayKeys
 	line scan.Timeline
 	keys []uint64
 	tags []uint32
@@ -336,14 +329,10 @@ type touchReader struct {
 
 func (r *touchReader) read(d *source.Day) (err error) {
 	if alts := r.sel.Alternatives; len(alts) == 1 && !alts[0].Any {
-		parts, err := r.x.Parts(d, r.sel, r.times)
-		if err != nil {
+		if err := r.x.ReadKeys(r.w, d, r.sel, r.times, &r.rows); err != nil {
 			return err
 		}
-		if err := r.w.Keys(d.Number, parts, r.times, true, &r.rows); err != nil {
-			return err
-		}
-		if r.tags, err = r.x.GroupRows(r.w, parts, &r.rows, r.groups, r.tags); err != nil {
+		if r.tags, err = r.x.GroupRows(r.w, &r.rows, r.groups, r.tags); err != nil {
 			return err
 		}
 		r.keys = r.rows.K
@@ -362,8 +351,8 @@ func (r *touchReader) read(d *source.Day) (err error) {
 			return err
 		}
 		r.keys = r.line.K
+		r.x.Counters.Rows.Add(int64(len(r.keys)))
 	}
-	r.x.Counters.Rows.Add(int64(len(r.keys)))
 	for len(r.counts) < r.groups.Len() {
 		r.counts = append(r.counts, r.groups.NonEmpty(uint32(len(r.counts))))
 	}

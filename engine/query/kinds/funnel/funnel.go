@@ -302,12 +302,9 @@ func (x *plan) sweep(w *scan.Worker, only scan.Bits, groups *scan.Tuples, then f
 	k.Reset(len(sels), x.Query.Funnel.Within, w.Persons.Lo, w.Persons.Hi, withTags)
 	k.Only = only
 	k.Untied = x.tiesMatter()
-	var keys scan.Keys
+	var keys source.DayKeys
 	var tags []uint32
 	for d := range days {
-		if err := x.Err(); err != nil {
-			return err
-		}
 		for s, sel := range sels {
 			if s > 0 && !k.Live(s) {
 				k.Step(s, nil)
@@ -317,21 +314,17 @@ func (x *plan) sweep(w *scan.Worker, only scan.Bits, groups *scan.Tuples, then f
 			if s == 0 {
 				times.To = x.To
 			}
-			parts, err := x.Parts(&days[d], sel, times)
-			if err != nil {
+			keys.Wanted, keys.WithRows = k.Wanted(s), withTags && s == 0
+			if err := x.ReadKeys(w, &days[d], sel, times, &keys); err != nil {
 				return err
 			}
-			tagged := withTags && s == 0
-			if err := w.KeysOf(k.Wanted(s), days[d].Number, parts, times, tagged, &keys); err != nil {
-				return err
-			}
-			x.Counters.Rows.Add(int64(len(keys.K)))
 			if s > 0 {
 				k.Step(s, keys.K)
 				continue
 			}
-			if tagged {
-				if tags, err = x.GroupRows(w, parts, &keys, groups, tags); err != nil {
+			if withTags {
+				var err error
+				if tags, err = x.GroupRows(w, &keys, groups, tags); err != nil {
 					return err
 				}
 			}

@@ -196,6 +196,14 @@ type partial struct {
 
 func (p *partial) values() *aggregate.PerPerson { return p.Values.State.(*aggregate.PerPerson) }
 
+// addValue adds the value of a person in a period to a sum.
+func (p *partial) addValue(to *kernel.Sum, period int, person uint32) {
+	values := p.values()
+	if slot := values.Slot(period, person); slot != 0 {
+		to.Merge(values.Inner.State.(*aggregate.Sums).Totals[slot])
+	}
+}
+
 func (x *plan) Partial() (*partial, error) {
 	p, err := x.findCohorts()
 	if err != nil {
@@ -398,10 +406,15 @@ func (x *plan) addValues(sets *partial, cohort int, values []float64) {
 	columns := x.Query.Retention.Columns()
 	periods := make([]kernel.Sum, x.Query.Retention.Periods)
 	for k := range periods {
-		for _, person := range slices.Sorted(slices.Values(sets.values().Persons(cohort + k))) {
+		var members []uint32
+		for _, person := range sets.values().Persons(cohort + k) {
 			if sets.Started[cohort].Has(person) {
-				periods[k].Add(sets.values().ValueOf(cohort+k, person))
+				members = append(members, person)
 			}
+		}
+		slices.Sort(members) // so that the sum does not depend on the workers
+		for _, person := range members {
+			sets.addValue(&periods[k], cohort+k, person)
 		}
 	}
 	x.columnValues(columns, periods, values)
@@ -486,7 +499,7 @@ func (x *plan) retentionGroups(a *Result, sets *partial) {
 			sums[group][cohort] = make([]kernel.Sum, x.Query.Retention.Periods)
 		}
 		for k := range sums[group][cohort] {
-			sums[group][cohort][k].Add(sets.values().ValueOf(cohort+k, s.Person))
+			sets.addValue(&sums[group][cohort][k], cohort+k, s.Person)
 		}
 	}
 	for group := range sums {

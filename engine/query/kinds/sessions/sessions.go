@@ -232,30 +232,27 @@ func (c *sessionConditions) meets(s *kernel.Session) bool {
 // sessionMarks reads the events of a day that meet the conditions.
 type sessionMarks struct {
 	*sessionConditions
-	keys  []scan.Keys // by condition
+	keys  []source.DayKeys // by condition
 	marks []kernel.Marks
 }
 
 func newSessionMarks(c *sessionConditions) *sessionMarks {
 	return &sessionMarks{
-		sessionConditions: c, keys: make([]scan.Keys, len(c.sels)), marks: make([]kernel.Marks, len(c.sels)),
+		sessionConditions: c, keys: make([]source.DayKeys, len(c.sels)), marks: make([]kernel.Marks, len(c.sels)),
 	}
 }
 
 func (m *sessionMarks) read(x *plan, w *scan.Worker, d *source.Day, times scan.Times) ([]kernel.Marks, error) {
 	for i, sel := range m.sels {
-		parts, err := x.Parts(d, sel, times)
-		if err != nil {
+		keys := &m.keys[i]
+		keys.WithRows = m.value != nil && m.goal == 1<<i
+		if err := x.ReadKeys(w, d, sel, times, keys); err != nil {
 			return nil, err
 		}
-		hasValue := m.value != nil && m.goal == 1<<i
-		if err := w.Keys(d.Number, parts, times, hasValue, &m.keys[i]); err != nil {
-			return nil, err
-		}
-		x.Counters.Rows.Add(int64(len(m.keys[i].K)))
-		m.marks[i].Keys = m.keys[i].K
-		if hasValue {
-			if m.marks[i].Values, err = w.Numbers(parts, &m.keys[i], *m.value, m.marks[i].Values); err != nil {
+		m.marks[i].Keys = keys.K
+		if keys.WithRows {
+			var err error
+			if m.marks[i].Values, err = w.Numbers(keys.Parts, &keys.Keys, *m.value, m.marks[i].Values); err != nil {
 				return nil, err
 			}
 		}

@@ -86,11 +86,8 @@ func activePersons(x *source.Source, w *scan.Worker, days []source.Day, sel *sou
 		latest[i] = start
 	}
 	farthest := start
-	var keys scan.Keys
+	var keys source.DayKeys
 	for d := range days {
-		if err := x.Err(); err != nil {
-			return 0, err
-		}
 		day := days[d].Number
 		reached := int64(day) * segment.MicrosPerDay
 		if way == backward {
@@ -100,14 +97,9 @@ func activePersons(x *source.Source, w *scan.Worker, days []source.Day, sel *sou
 		if !active {
 			break
 		}
-		parts, err := x.Parts(&days[d], sel, times)
-		if err != nil {
+		if err := x.ReadKeys(w, &days[d], sel, times, &keys); err != nil {
 			return 0, err
 		}
-		if err := w.Keys(day, parts, times, false, &keys); err != nil {
-			return 0, err
-		}
-		x.Counters.Rows.Add(int64(len(keys.K)))
 		if way == backward {
 			slices.Reverse(keys.K)
 		}
