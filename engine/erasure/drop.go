@@ -157,7 +157,7 @@ func (s *Set) Takes(sec *segment.Section, w *scan.Worker) (scan.Bits, error) {
 
 // anyValue matches every value, including null.
 var anyValue = scan.Test{
-	Text: func([]byte) bool { return true }, Number: func(float64) bool { return true },
+	String: func([]byte) bool { return true }, Number: func(float64) bool { return true },
 	Int:  func(int64) bool { return true },
 	Bool: func(bool) bool { return true }, JSON: func([]byte) bool { return true }, Null: true,
 }

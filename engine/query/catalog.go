@@ -23,7 +23,7 @@ const (
 	sampleEvents   = 20   // that the fields of `any` are collected from: the most frequent ones
 	newestEvents   = 5    // and those that were first seen last
 	sampleTraits   = 4096 // persons per trait
-	maxValueBytes  = 200  // longer texts are not suggested
+	maxValueBytes  = 200  // longer strings are not suggested
 	maxExamples    = 5
 )
 
@@ -180,7 +180,7 @@ func (c *Catalog) EventNames(prefix string, limit int) (names []string) {
 	return names
 }
 
-// begins reports whether a text begins with a prefix, ignoring case.
+// begins reports whether a string begins with a prefix, ignoring case.
 func begins(text, prefix string) bool {
 	return len(text) >= len(prefix) && strings.EqualFold(text[:len(prefix)], prefix)
 }
@@ -330,7 +330,7 @@ func EventFields(v *engine.View, names []string) []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// valueOf returns a text or number as an example, or nil.
+// valueOf returns a string or number as an example, or nil.
 func valueOf(leaf event.Leaf) any {
 	switch leaf.Kind {
 	case batch.KindString:
@@ -383,7 +383,7 @@ func (c *Catalog) examples(event, path string) (out []any) {
 	return out
 }
 
-// Values implements parser.Catalog. It returns the most frequent texts in a sample of rows.
+// Values implements parser.Catalog. It returns the most frequent strings in a sample of rows.
 func (c *Catalog) Values(event, path, prefix string, limit int) []string {
 	if path == "eventName" {
 		return c.EventNames(prefix, limit)
@@ -409,7 +409,7 @@ func (c *Catalog) Values(event, path, prefix string, limit int) []string {
 					continue
 				}
 				codes := make([]uint32, min(s.Rows(), sampleRows))
-				texts, err := col.Codes(codes, 0, len(codes), &x)
+				strs, err := col.Codes(codes, 0, len(codes), &x)
 				if err != nil {
 					continue
 				}
@@ -417,7 +417,7 @@ func (c *Catalog) Values(event, path, prefix string, limit int) []string {
 					if code == 0 || !c.has(s, row) {
 						continue
 					}
-					if t := texts.At(int(code - 1)); len(t) <= maxValueBytes && begins(string(t), prefix) {
+					if t := strs.At(int(code - 1)); len(t) <= maxValueBytes && begins(string(t), prefix) {
 						count[string(t)]++
 					}
 				}

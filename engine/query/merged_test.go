@@ -15,15 +15,15 @@ import (
 
 // Sections have several blocks here, which those of the random stores for the oracle do not.
 func TestMergedPeopleCountAsAfterCompaction(t *testing.T) {
-	const people = 3000 // as many users as visitors
+	const persons = 3000 // as many users as visitors
 	r := rand.New(rand.NewPCG(3, 4))
 	db := openStore(t)
 	var lines [][]byte
 	for i := range 40_000 {
-		p := r.IntN(2 * people)
+		p := r.IntN(2 * persons)
 		id := fmt.Sprintf(`"userId":"u%d"`, p)
-		if p >= people {
-			id = fmt.Sprintf(`"anonymousId":"v%d"`, p-people)
+		if p >= persons {
+			id = fmt.Sprintf(`"anonymousId":"v%d"`, p-persons)
 		}
 		// Many events have the same time, also those of people who are merged later.
 		lines = append(lines, fmt.Appendf(nil, `{"eventId":"e%d",%s,"eventName":"%c","timestamp":"2026-05-02T%02d:00:00Z","properties":{"n":%d,"item":"i%d"}}`,

@@ -33,7 +33,7 @@ func limitsFor(memory int64, workers int) Limits {
 		part       = 4   // of the memory: for a query, and for all caches
 		rowBytes   = 160 // in all buffers of a worker, for paths
 		caches     = 2 + source.MergedCacheFactor
-		fewestRows = 128 << 10 // with fewer, neighbouring ranges of persons decode too many blocks twice
+		fewestRows = 128 << 10 // with fewer, neighboring ranges of persons decode too many blocks twice
 		mostRows   = 1 << 20
 	)
 	return Limits{
@@ -78,7 +78,7 @@ func (e *Engine) open(ctx context.Context, q *parser.Query, view *engine.View) *
 
 // Options change how a query runs and, except for LeastPersons, not its result.
 type Options struct {
-	// LeastPersons hides numbers about fewer persons, see SmallGroups. 0 shows all.
+	// LeastPersons hides numbers about fewer persons, see result.SmallGroups. 0 shows all.
 	LeastPersons int
 
 	NoCache bool // do not use the result cache, nor values of parts of segments without Partials

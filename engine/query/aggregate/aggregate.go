@@ -178,7 +178,7 @@ func (c *Cells) Merge(i int, from *Cells, j int) {
 // Value finishes a cell. ok is false if there is no result.
 func (c *Cells) Value(i int) (v float64, ok bool) { return c.State.Value(i, c.Events[i]) }
 
-// countEach adds 1 to each cell of at. Neighbouring rows often have the same cell and would wait for each other, so it takes
+// countEach adds 1 to each cell of at. Neighboring rows often have the same cell and would wait for each other, so it takes
 // them from four places.
 func countEach(cells []int64, at []uint32) {
 	n := len(at) / 4

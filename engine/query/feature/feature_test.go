@@ -75,7 +75,7 @@ func requireEqual(t *testing.T, want, got any, about string) {
 	require.Equal(t, want, got, about)
 }
 
-// Events arrive, people log in, files are written and merged; the profiles, which are kept all the time, always have the values
+// Events arrive, persons log in, files are written and merged; the profiles, which are kept all the time, always have the values
 // of the oracle.
 func TestProfilesMatchTheOracle(t *testing.T) {
 	randomWorlds(t, 50, func(seed int64, r *rand.Rand, w *workload.Workload) {
@@ -278,7 +278,7 @@ func TestCohortsMatchTheOracle(t *testing.T) {
 	require.Greater(t, known, all/4)
 }
 
-// Deleted events disappear from profiles that have read them, and so do people who are separated from a device.
+// Deleted events disappear from profiles that have read them, and so do persons who are separated from a device.
 func TestDeletedEventsLeaveAProfileThatIsKept(t *testing.T) {
 	db := openStore(t)
 	set := newSet(t, "count of any", "last(item) of any")

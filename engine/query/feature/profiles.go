@@ -25,7 +25,7 @@ type Store interface {
 	PersonView(ordinals []uint32, read func(table uint64) (batches int)) (*engine.PersonView, error)
 }
 
-// Profiles computes the present features of single people. It keeps the events that features need of the people who were asked
+// Profiles computes the present features of single persons. It keeps the events that features need of the persons who were asked
 // for lately, and reads only what is new: the person's events in memory, and in files that were written since. It is safe for
 // concurrent use.
 type Profiles struct {
@@ -150,9 +150,9 @@ func (k *profile) size() uint32 {
 
 // update reads what is new. It returns when the last event was received that the view has.
 func (p *Profiles) update(ctx context.Context, kept *profile, set *Set, person uint32) (received int64, err error) {
-	people := p.store.Persons()
+	persons := p.store.Persons()
 	for {
-		ordinals := people.Ordinals(person)
+		ordinals := persons.Ordinals(person)
 		if kept.features != set || !slices.Equal(kept.ordinals, ordinals) {
 			kept.reset(set, ordinals)
 		}
@@ -160,14 +160,14 @@ func (p *Profiles) update(ctx context.Context, kept *profile, set *Set, person u
 		if err != nil {
 			return 0, err
 		}
-		isSame := slices.Equal(ordinals, people.Ordinals(person)) // nobody was merged into the person meanwhile
+		isSame := slices.Equal(ordinals, persons.Ordinals(person)) // nobody was merged into the person meanwhile
 		if isSame && kept.deleted != view.DeletionFingerprint() {
 			isSame = kept.deleted == ""
 			kept.reset(set, ordinals)
 			kept.deleted = view.DeletionFingerprint()
 		}
 		if isSame {
-			err = p.read(ctx, kept, view, people)
+			err = p.read(ctx, kept, view, persons)
 		}
 		received = view.LastReceived
 		view.Release()
@@ -197,7 +197,7 @@ func (k *profile) batches(table uint64) int {
 }
 
 // read adds the events of new files and batches, and drops those of files and memtables that were replaced.
-func (p *Profiles) read(ctx context.Context, kept *profile, view *engine.PersonView, people *engine.Persons) error {
+func (p *Profiles) read(ctx context.Context, kept *profile, view *engine.PersonView, persons *engine.Persons) error {
 	files := p.listFiles(view.Segments)
 	var fresh []*segment.Reader
 	if files != kept.files {
@@ -222,7 +222,7 @@ func (p *Profiles) read(ctx context.Context, kept *profile, view *engine.PersonV
 	}
 	r := p.readers.Get().(*reader)
 	defer p.readers.Put(r)
-	if err := r.open(view.View, people, scan.Persons{}, kept.features, p.now().UnixMicro()); err != nil {
+	if err := r.open(view.View, persons, scan.Persons{}, kept.features, p.now().UnixMicro()); err != nil {
 		return err
 	}
 	for _, s := range fresh {

@@ -108,7 +108,7 @@ func permutations(events []Event, f func([]Event)) {
 	next(0)
 }
 
-// naiveStrict looks for steps that are matched by neighbours in some order.
+// naiveStrict looks for steps that are matched by neighbors in some order.
 func naiveStrict(r Rules, events []Event) int {
 	depth := 0
 	permutations(events, func(es []Event) {

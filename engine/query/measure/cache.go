@@ -121,12 +121,12 @@ func addKept(x *source.Source, out *Cells, groups *scan.Tuples, m Measurement, r
 		if err := r.read(&s); err != nil {
 			return err
 		}
-		texts := r.Groups.Freeze()
+		strs := r.Groups.Freeze()
 		if r.dictionary() != nil {
-			texts += r.dictionary().Freeze()
+			strs += r.dictionary().Freeze()
 		}
 		p.found = &keptCells{r.Groups, r.Cells}
-		if bytes := texts + p.found.bytes(); bytes <= maxKeptBytes {
+		if bytes := strs + p.found.bytes(); bytes <= maxKeptBytes {
 			x.Kept.Put(p.key, p.found, bytes+int64(len(p.key.Measure)+len(p.key.Periods)))
 		}
 		return nil

@@ -64,7 +64,7 @@ func (c *Cells) MergeGroup(group, first int, o *Cells, from int) {
 	}
 }
 
-// MergeGroups adds all groups of o, which theirs numbers, to those with the same keys in ours. first is as in mergeGroup.
+// MergeGroups adds all groups of o, which theirs numbers, to those with the same keys in ours. first is as in MergeGroup.
 func (c *Cells) MergeGroups(ours *scan.Tuples, first int, o *Cells, theirs *scan.Tuples) {
 	for g := range o.GroupCount() {
 		if o.Size(g) > 0 {

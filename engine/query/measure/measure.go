@@ -52,7 +52,7 @@ type RowRange struct {
 	arrival int
 }
 
-// maxRange is the largest number of rows of a rowRange.
+// maxRange is the largest number of rows of a RowRange.
 const maxRange = 16 * segment.BlockRows
 
 // Measurement is a measure of the selected events in a time range, by group and period.
@@ -112,12 +112,12 @@ func Run(x *source.Source, m Measurement, groups *scan.Tuples) (*Cells, error) {
 	return out, nil
 }
 
-// WorkersFor returns how many workers eachRange uses.
+// WorkersFor returns how many workers EachRange uses.
 func WorkersFor(x *source.Source, ranges []RowRange) int {
 	return min(len(ranges), max(x.Limits.Workers, 1))
 }
 
-// turnsPerWorker is about how often a worker takes more ranges. Neighbouring ranges share the dictionaries of their file,
+// turnsPerWorker is about how often a worker takes more ranges. Neighboring ranges share the dictionaries of their file,
 // which each worker has to translate; but with few turns, the workers would not end at the same time.
 const turnsPerWorker = 12
 

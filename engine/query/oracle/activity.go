@@ -44,7 +44,7 @@ func (r *run) lifecycle() *Lifecycle {
 	var byKey groups[state]
 	for i, period := range ps {
 		previous := periodOf(r.q.Every, r.loc, period.from-1)
-		for _, p := range r.people {
+		for _, p := range r.persons {
 			var before, counted bool
 			var justBefore, here *Event // the first ones
 			for _, e := range p.events {
@@ -136,7 +136,7 @@ func (r *run) stickiness() *Stickiness {
 	ps = slices.DeleteFunc(ps, func(p period) bool { return p.from > r.now })
 	var all []int // of each person: the number of periods
 	var byKey groups[int]
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		active := map[int]bool{}
 		var first *Event
 		for _, e := range p.events {
@@ -182,7 +182,7 @@ type member struct {
 // members are the persons that a users query means, in no particular order.
 func (r *run) members() (out []member) {
 	u := r.q.Users
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		times := int64(0)
 		var did, any *Event
 		for _, e := range p.events {

@@ -51,7 +51,7 @@ func (r *run) attribution() *Attribution {
 	a := &Attribution{Kind: "attribution", Touchpoints: []Touchpoint{}}
 	var gs groups[part]
 	var worths []float64
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		for _, c := range p.events {
 			if !r.inRange(c) || !r.selects(&q.Conversion, p, c) {
 				continue
@@ -80,7 +80,7 @@ func (r *run) attribution() *Attribution {
 		}
 	}
 	var costs []float64
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		for _, e := range p.events {
 			if q.Cost == nil || !r.inRange(e) || !r.selects(&q.Cost.Of, p, e) {
 				continue
@@ -238,7 +238,7 @@ type TopValue struct {
 
 func (r *run) top() *Top {
 	var gs groups[personID]
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		for _, e := range p.events {
 			if !r.inRange(e) || !r.selects(&r.q.Top.Of, p, e) {
 				continue

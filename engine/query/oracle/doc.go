@@ -1,5 +1,5 @@
 // Package oracle is a second implementation of the query language: slow, simple, and over plain slices of events. It
-// shares no code with the engine except the parser. Tests compare the results of both on random events and queries.
+// shares no code with the engine except the parser and the notation of times. Tests compare the results of both on random events and queries.
 //
 // docs/internals/semantics.md explains the rules to users. This table has the remaining details; both implementations
 // follow it.
@@ -12,7 +12,7 @@
 //	object, array     an object with members exists, but has no value of its own, its members have; arrays and empty objects are
 //	                  values that group by their JSON; a condition holds for an array if it holds for a scalar element
 //	types             a text that is JSON of a number or boolean compares as that with numbers and booleans; < and > order texts
-//	                  by time if both are times, else with runs of digits as whole numbers; else types compare with nothing
+//	                  by time if both are times, else as versions if the literal is one, else with runs of digits as whole numbers; else types compare with nothing
 //	user "x"          the person of userId x, else the person that anonymousId x belongs to
 //	user.x            of each member of the traits the value of the latest call of the person's ids, by time, then the log: members
 //	                  are set whole. It is the same for all events of the person

@@ -15,7 +15,7 @@ func (s *Store) Erase(gone func(e *Event) bool) {
 		}
 		return false
 	})
-	s.people = nil
+	s.persons = nil
 }
 
 // Expire deletes the events for which old is true, forgets their ids, and refuses such events from now on.
@@ -31,7 +31,7 @@ func (s *Store) Expire(old func(e *Event) bool) {
 	}
 	s.events = slices.DeleteFunc(s.events, forget)
 	s.erased = slices.DeleteFunc(s.erased, forget)
-	s.people = nil
+	s.persons = nil
 }
 
 // EraseProperty deletes a property of all stored events.
@@ -42,7 +42,7 @@ func (s *Store) EraseProperty(name string) {
 		delete(c.Properties, name)
 		s.events[i] = &c
 	}
-	s.people = nil
+	s.persons = nil
 }
 
 // EraseUser takes away a user with events, traits and anonymousIds. What it sends later is refused.

@@ -62,7 +62,7 @@ func (r *run) experiment() *Experiment {
 		first *Event
 	}
 	var gs groups[exposed]
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		var first *Event
 		variants := map[string]value{}
 		for _, e := range p.events {

@@ -84,7 +84,7 @@ func (r *run) funnel() *Funnel {
 	var byKey groups[counted]
 	a := &Funnel{Kind: "funnel", Totals: f.Totals}
 	a.By = r.by()
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		if r.didNever(p) {
 			continue
 		}
@@ -163,7 +163,7 @@ func (r *run) previous() (*run, Span) {
 	other := r.Store.run(&q, r.now, r.nesting)
 	if q.Kind != parser.KindRetention { // as much later than the range as now is later than that of the query
 		until := to + max(0, r.now-r.to)
-		for _, p := range other.people {
+		for _, p := range other.persons {
 			p.events = slices.DeleteFunc(p.events, func(e *Event) bool { return e.Time >= until })
 		}
 	}
@@ -182,7 +182,7 @@ func (s *Store) Reached(q *parser.Query, now int64, step int, lost bool) []strin
 		next++
 	}
 	names := []string{}
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		if r.didNever(p) {
 			continue
 		}

@@ -30,7 +30,7 @@ func (r *run) histogram() *Histogram {
 	h := r.q.Histogram
 	var events []taken
 	var numbers []float64
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		for _, e := range p.events {
 			if !r.inRange(e) || !r.selects(&h.Of, p, e) {
 				continue

@@ -76,7 +76,7 @@ func (r *run) events() *Events {
 		person *person
 	}
 	var rows []row
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		for _, e := range p.events {
 			if r.inRange(e) && r.selects(&r.q.Events.Of, p, e) {
 				rows = append(rows, row{e, p})

@@ -49,7 +49,7 @@ type run struct {
 	loc     *time.Location
 	from    int64
 	to      int64
-	people  []*person // with only the events that pass `where` and `user`
+	persons []*person // with only the events that pass `where` and `user`
 	known   map[string]map[personID]bool
 	nesting int
 }
@@ -94,19 +94,19 @@ func (s *Store) run(q *parser.Query, now int64, nesting int) *run {
 			}
 		}
 		if len(kept.events) > 0 {
-			r.people = append(r.people, kept)
+			r.persons = append(r.persons, kept)
 		}
 	}
 	if q.Counting != nil {
-		r.people = accounts(r.people, q.Counting)
+		r.persons = accounts(r.persons, q.Counting)
 	}
 	return r
 }
 
 // accounts makes one person of those with the same value of a trait. Those without a value are left out.
-func accounts(people []*person, trait *parser.Field) (out []*person) {
+func accounts(persons []*person, trait *parser.Field) (out []*person) {
 	byValue := map[string]*person{}
-	for _, p := range people {
+	for _, p := range persons {
 		id, ok := accountOf(p, trait)
 		if !ok {
 			continue

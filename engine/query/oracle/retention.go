@@ -56,7 +56,7 @@ func (r *run) retention() *Retention {
 	ps := divide(r.q.Every, r.loc, r.from, r.to)
 	var all []starter
 	var byKey groups[starter]
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		done := map[int]bool{}
 		old := slices.ContainsFunc(p.events, func(e *Event) bool { return e.Time < r.from && r.selects(&q.Start, p, e) })
 		for _, e := range p.events {

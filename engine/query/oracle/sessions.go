@@ -98,7 +98,7 @@ func (r *run) sessionsOf(p *person, gap, longest int64) (out [][]*Event) {
 func (r *run) sessions() *Sessions {
 	var all []session
 	var byKey groups[session]
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		for _, events := range r.sessionsOf(p, r.q.Sessions.Gap, r.q.Sessions.Max) {
 			s := session{p, events}
 			all = append(all, s)
@@ -310,7 +310,7 @@ func (r *run) paths() *Paths {
 	q := r.q.Paths
 	var all []walked
 	var byKey groups[walked]
-	for _, p := range r.people {
+	for _, p := range r.persons {
 		for _, events := range r.sessionsOf(p, q.Gap, 0) {
 			steps := r.path(p, events)
 			if len(steps) == 0 {

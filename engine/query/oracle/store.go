@@ -36,7 +36,7 @@ type Store struct {
 	// linkedUsers are the users of all links, also of those that came too late to count.
 	linkedUsers map[string]bool
 
-	people []*person // made when a query is asked; nil after a change
+	persons []*person // made when a query is asked; nil after a change
 }
 
 // traits are what one call said of a user or of an anonymousId.
@@ -94,7 +94,7 @@ func (s *Store) Add(events ...Event) {
 		e.ofDevice = e.AnonymousID != "" && s.separated[[2]string{e.UserID, ""}]
 		s.events = append(s.events, &e)
 	}
-	s.people = nil
+	s.persons = nil
 }
 
 // Identify links an anonymousId to a user, unless it is linked already.
@@ -117,7 +117,7 @@ func (s *Store) link(userID, anonymousID string) {
 	s.linkedUsers[userID] = true
 	if _, linked := s.links[anonymousID]; !linked {
 		s.links[anonymousID] = userID
-		s.people = nil
+		s.persons = nil
 	}
 }
 
@@ -131,7 +131,7 @@ func (s *Store) SetTraits(userID, anonymousID string, time int64, values map[str
 		userID = ""
 	}
 	s.traits = append(s.traits, traits{userID, anonymousID, time, values})
-	s.people = nil
+	s.persons = nil
 }
 
 // SaveCohort saves a users query under a name, for `user in cohort`.
@@ -187,8 +187,8 @@ func (s *Store) identify(userID, anonymousID string) personID {
 
 // everyone is all persons with events, sorted by name, users first.
 func (s *Store) everyone() []*person {
-	if s.people != nil {
-		return s.people
+	if s.persons != nil {
+		return s.persons
 	}
 	byID := map[personID]*person{}
 	for _, e := range s.events {
@@ -215,11 +215,11 @@ func (s *Store) everyone() []*person {
 			p.id += " (anonymous)"
 		}
 	}
-	s.people = slices.SortedFunc(maps.Values(byID), comparePersons)
-	for _, p := range s.people {
+	s.persons = slices.SortedFunc(maps.Values(byID), comparePersons)
+	for _, p := range s.persons {
 		slices.SortStableFunc(p.events, func(a, b *Event) int { return cmp.Compare(a.Time, b.Time) })
 	}
-	return s.people
+	return s.persons
 }
 
 // isUser reports whether an id was ever a userId.

@@ -80,7 +80,7 @@ func (r *run) trend() *Trend {
 					reachBefore.from = min(reachBefore.from, w.from)
 				}
 			}
-			for _, p := range r.people {
+			for _, p := range r.persons {
 				for _, e := range p.events {
 					if !r.selects(&m.Of, p, e) {
 						continue

@@ -27,5 +27,5 @@ func (s *Store) Unlink(userID, anonymousID string) {
 			s.events[i] = &c
 		}
 	}
-	s.people = nil
+	s.persons = nil
 }

@@ -93,8 +93,8 @@ func (q *Query) fittingEvery() Interval {
 	return Interval{Unit: UnitWeek}
 }
 
-// ListsPeople reports whether the result names people: it lists them or their events, or it has groups for their ids.
-func (q *Query) ListsPeople() bool {
+// ListsPersons reports whether the result names people: it lists them or their events, or it has groups for their ids.
+func (q *Query) ListsPersons() bool {
 	if q.Kind == KindEvents || q.Kind == KindUsers {
 		return true
 	}

@@ -91,6 +91,6 @@ func TestAQueryWithGroupsForPeopleListsThem(t *testing.T) {
 	} {
 		q, err := Parse("top " + field + " of any")
 		require.NoError(t, err)
-		require.Equal(t, want, q.ListsPeople(), field)
+		require.Equal(t, want, q.ListsPersons(), field)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // coerced accepts the values for which a comparison holds.
 func coerced(o *value.Operand) Test {
 	t := Test{
-		Text: func(v []byte) bool {
+		String: func(v []byte) bool {
 			order, ok := o.CompareString(v)
 			return ok && o.Op.Holds(order)
 		},
@@ -67,7 +67,7 @@ func (c *Compiler) Incomparable(e *parser.Compare) (t Test, ok bool) {
 	t.JSON = func(v []byte) bool { return !anyElement(v, isComparable) }
 	t.Bool = func(bool) bool { return true }
 	if e.Value.Kind != parser.LitString {
-		t.Text = func(v []byte) bool {
+		t.String = func(v []byte) bool {
 			_, ok := o.CompareString(v)
 			return !ok
 		}
@@ -93,7 +93,7 @@ func anyElement(array []byte, accepts func(element any) bool) bool {
 // in sets, because lists of IDs are long.
 func (c *Compiler) oneOf(literals []parser.Literal, coerce bool) Test {
 	t := Test{}
-	texts := map[string]bool{}
+	strs := map[string]bool{}
 	scalars := map[any]bool{} // numbers, booleans and times
 	written := map[any]bool{} // those that a string can stand for: two strings are equal only byte by byte
 	for i := range literals {
@@ -103,7 +103,7 @@ func (c *Compiler) oneOf(literals []parser.Literal, coerce bool) Test {
 		case parser.LitTime:
 			scalars[l.Time.Resolve(c.Location)] = true
 		case parser.LitString:
-			texts[l.Text] = true
+			strs[l.Text] = true
 			if coerce {
 				o := value.NewOperand(value.Equal, l.Text, c.Location)
 				scalars[o.Number], scalars[o.Bool] = true, true
@@ -116,10 +116,10 @@ func (c *Compiler) oneOf(literals []parser.Literal, coerce bool) Test {
 			}
 		}
 	}
-	if len(texts)+len(written) > 0 {
-		t.Text = func(v []byte) bool {
+	if len(strs)+len(written) > 0 {
+		t.String = func(v []byte) bool {
 			switch {
-			case texts[string(v)]:
+			case strs[string(v)]:
 				return true
 			case len(written) == 0:
 				return false
@@ -147,14 +147,14 @@ func (c *Compiler) oneOf(literals []parser.Literal, coerce bool) Test {
 
 func (t *Test) acceptsString(v any) bool {
 	s, ok := v.(string)
-	return ok && t.Text != nil && t.Text([]byte(s))
+	return ok && t.String != nil && t.String([]byte(s))
 }
 
 // NotNumeric accepts the values that sums and other numeric measures leave out.
 func NotNumeric() Test {
 	return Test{
-		Text: func(v []byte) bool { return !value.IsNumber(v) },
-		Bool: func(bool) bool { return true },
-		JSON: func([]byte) bool { return true },
+		String: func(v []byte) bool { return !value.IsNumber(v) },
+		Bool:   func(bool) bool { return true },
+		JSON:   func([]byte) bool { return true },
 	}
 }

@@ -75,7 +75,7 @@ func (c *Compiler) anyMember(array *parser.Field, e parser.Expr) (*Filter, error
 	if err != nil {
 		return nil, err
 	}
-	needed := []byte(neededText(e))
+	needed := []byte(neededString(e))
 	return c.Where(array, Test{JSON: func(text []byte) bool {
 		if !bytes.Contains(text, needed) && bytes.IndexByte(text, '\\') < 0 {
 			return false // most arrays need not be parsed
@@ -89,19 +89,19 @@ func (c *Compiler) anyMember(array *parser.Field, e parser.Expr) (*Filter, error
 	}}), nil
 }
 
-// neededText returns a text that an array without escapes has if a member meets a condition. "" if any array can.
-func neededText(e parser.Expr) string {
+// neededString returns a string that an array without escapes has if a member meets a condition. "" if any array can.
+func neededString(e parser.Expr) string {
 	switch e := e.(type) {
 	case *parser.And:
 		for _, term := range e.Terms {
-			if text := neededText(term); text != "" {
+			if text := neededString(term); text != "" {
 				return text
 			}
 		}
 	case *parser.Compare:
-		isText := e.Op == parser.Equal && e.Value.Kind == parser.LitString && len(e.Field.Calls) == 0
+		isString := e.Op == parser.Equal && e.Value.Kind == parser.LitString && len(e.Field.Calls) == 0
 		isOther := value.IsNumber([]byte(e.Value.Text)) || e.Value.Text == "true" || e.Value.Text == "false"
-		if isText && !isOther {
+		if isString && !isOther {
 			return e.Value.Text
 		}
 	}

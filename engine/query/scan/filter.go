@@ -83,10 +83,10 @@ type Filter struct {
 	kids  []*Filter
 	field Field
 	test  Test
-	// tables caches which texts of a dictionary pass.
+	// tables caches which strings of a dictionary pass.
 	tables sync.Map // *batch.Strings -> *passTable
-	known  knownTexts
-	names  verdicts // of people's ids
+	known  knownStrings
+	names  verdicts // of persons' ids
 	rows   RowSet
 	// narrow is an `and` with fewer terms that means the same where each of its ranges is about a single column of numbers:
 	// `price >= 20 and price < 50` is one range. nil if there is none.
@@ -104,7 +104,7 @@ const (
 
 // Test accepts values by type. nil accepts no value of the type.
 type Test struct {
-	Text   func(text []byte) bool
+	String func(s []byte) bool
 	Number func(v float64) bool
 	Int    func(v int64) bool        // an integer that does not fit into a float64, or the microseconds of a time field
 	Big    func(v value.BigInt) bool // nil: Number gets the nearest float64
@@ -114,7 +114,7 @@ type Test struct {
 	Between *[2]float64
 	Null    bool // an explicit null
 	Object  bool // an object with members
-	// IsSlow is set if Text takes longer than to look up a result.
+	// IsSlow is set if String takes longer than to look up a result.
 	IsSlow bool
 }
 
@@ -212,10 +212,10 @@ func (v *verdicts) of(persons int) []atomic.Uint64 {
 
 // evaluator runs filters with its own buffers.
 type evaluator struct {
-	people  int // number of all persons
-	persons []uint32
-	written struct { // numbers in the texts that were read last
-		texts   *batch.Strings
+	population int // number of all persons
+	persons    []uint32
+	written    struct { // numbers in the strings that were read last
+		strs    *batch.Strings
 		numbers []float64
 	}
 	codes []uint32
@@ -339,9 +339,9 @@ func (e *evaluator) test(f *Filter, s *segment.Section, from, to int, out Bits, 
 		if err != nil || !ok {
 			return err
 		}
-		return e.texts(f, c, f.test.Text, from, to, out, x)
+		return e.strs(f, c, f.test.String, from, to, out, x)
 	case FieldEvent:
-		if f.test.Text != nil && f.test.Text([]byte(s.Event())) {
+		if f.test.String != nil && f.test.String([]byte(s.Event())) {
 			out.fill(to - from)
 		}
 		return nil
@@ -381,13 +381,13 @@ func (e *evaluator) fixed(f *Filter, s *segment.Section, from, to int, out Bits,
 		}
 		return nil
 	}
-	if f.test.Text == nil {
+	if f.test.String == nil {
 		return nil
 	}
 	return e.ids(f, s, from, to, out, x)
 }
 
-// ids tests the ids of the people in the rows [from, to).
+// ids tests the ids of the persons in the rows [from, to).
 func (e *evaluator) ids(f *Filter, s *segment.Section, from, to int, out Bits, x *segment.Scratch) (err error) {
 	e.persons = grow(e.persons, to-from)
 	if err := s.RowPersons(e.persons, from, to, x); err != nil {
@@ -409,7 +409,7 @@ func (e *evaluator) ids(f *Filter, s *segment.Section, from, to int, out Bits, x
 	if err != nil {
 		return err
 	}
-	verdicts := f.names.of(e.people)
+	verdicts := f.names.of(e.population)
 	for i := 0; ; i++ {
 		i += knownToFail(e.persons[i:], e.codes[i:], verdicts)
 		if i == len(e.persons) {
@@ -458,7 +458,7 @@ func (e *evaluator) idPasses(f *Filter, person, ref uint32) bool {
 	default:
 		text = []byte(e.names.Name(person))
 	}
-	return text != nil && f.test.Text(text)
+	return text != nil && f.test.String(text)
 }
 
 func (e *evaluator) column(f *Filter, c segment.Column, from, to int, out Bits, x *segment.Scratch) error {
@@ -466,11 +466,11 @@ func (e *evaluator) column(f *Filter, c segment.Column, from, to int, out Bits, 
 	n := to - from
 	switch c.Kind() {
 	case batch.KindString:
-		return e.texts(f, c, t.Text, from, to, out, x)
+		return e.strs(f, c, t.String, from, to, out, x)
 	case batch.KindJSON:
-		return e.texts(f, c, t.JSON, from, to, out, x)
+		return e.strs(f, c, t.JSON, from, to, out, x)
 	case batch.KindNumText:
-		return e.texts(f, c, t.numText(), from, to, out, x)
+		return e.strs(f, c, t.numText(), from, to, out, x)
 	case batch.KindNumber:
 		if t.Between != nil {
 			return c.MatchNumbers(t.Between[0], t.Between[1], out, from, to, x)
@@ -509,8 +509,8 @@ func (e *evaluator) column(f *Filter, c segment.Column, from, to int, out Bits, 
 	return nil
 }
 
-// texts tests a column of text, and each text of a dictionary only once.
-func (e *evaluator) texts(f *Filter, c segment.Column, pass func([]byte) bool, from, to int, out Bits,
+// strings tests a column of strings, and each string of a dictionary only once.
+func (e *evaluator) strs(f *Filter, c segment.Column, pass func([]byte) bool, from, to int, out Bits,
 	x *segment.Scratch,
 ) error {
 	if pass == nil {
@@ -526,12 +526,12 @@ func (e *evaluator) texts(f *Filter, c segment.Column, pass func([]byte) bool, f
 	for first, end := from, from; first < to; first = end { // block by block, so that no text is copied
 		end = min(first-first%segment.BlockRows+segment.BlockRows, to)
 		e.codes = grow(e.codes, end-first)
-		texts, err := c.Codes(e.codes, first, end, x)
+		strs, err := c.Codes(e.codes, first, end, x)
 		if err != nil {
 			return err
 		}
 		for i, code := range e.codes {
-			if code != 0 && pass(texts.At(int(code-1))) {
+			if code != 0 && pass(strs.At(int(code-1))) {
 				out.Set(first - from + i)
 			}
 		}
@@ -562,17 +562,17 @@ func (f *Filter) table(c segment.Column, dict *batch.Strings, pass func([]byte) 
 	return t.codes
 }
 
-// knownTexts remembers which texts pass a slow test. The files of different days mostly have the same texts.
-type knownTexts struct {
+// knownStrings remembers which strings pass a slow test. The files of different days mostly have the same strings.
+type knownStrings struct {
 	sync.Mutex
 	passes map[string]bool
 }
 
-// maxKnownTexts limits the memory of knownTexts.
-const maxKnownTexts = 1 << 18
+// maxKnownStrings limits the memory of knownStrings.
+const maxKnownStrings = 1 << 18
 
 // passing is the function passing with fewer calls of pass.
-func (k *knownTexts) passing(dict *batch.Strings, pass func([]byte) bool) []bool {
+func (k *knownStrings) passing(dict *batch.Strings, pass func([]byte) bool) []bool {
 	table := make([]bool, dict.Len()+1)
 	var missing []int
 	k.Lock()
@@ -591,7 +591,7 @@ func (k *knownTexts) passing(dict *batch.Strings, pass func([]byte) bool) []bool
 	if k.passes == nil {
 		k.passes = make(map[string]bool, len(missing))
 	}
-	if len(k.passes) < maxKnownTexts {
+	if len(k.passes) < maxKnownStrings {
 		for _, i := range missing {
 			k.passes[string(dict.At(i))] = table[i+1]
 		}

@@ -434,7 +434,7 @@ func (d *gatheredDay) each(limit uint32, f func(person uint32, events []kernel.E
 	}
 }
 
-// personsAtOnce is the number of people whose events Each orders together: few enough for the CPU's cache.
+// personsAtOnce is the number of persons whose events Each orders together: few enough for the CPU's cache.
 const personsAtOnce = 512
 
 // Each calls f with the events of each person, ordered by time and arrival. f must not keep them.
@@ -571,11 +571,11 @@ func (w *Worker) columnNumbers(c segment.Column, only bool, out []float64, from,
 		}
 	case batch.KindNumText, batch.KindString:
 		e.codes = grow(e.codes, len(out))
-		texts, err := c.Codes(e.codes, from, to, &w.x)
+		strs, err := c.Codes(e.codes, from, to, &w.x)
 		if err != nil {
 			return err
 		}
-		numbers := e.numbersOf(texts)
+		numbers := e.numbersOf(strs)
 		for i, code := range e.codes {
 			if code != 0 {
 				out[i] = numbers[code-1]
@@ -585,16 +585,16 @@ func (w *Worker) columnNumbers(c segment.Column, only bool, out []float64, from,
 	return nil
 }
 
-// numbersOf returns the numbers that texts are written like; NaN for others. Those of the last texts are kept.
-func (e *evaluator) numbersOf(texts *batch.Strings) []float64 {
-	if e.written.texts == texts {
+// numbersOf returns the numbers that strings are written like; NaN for others. Those of the last strings are kept.
+func (e *evaluator) numbersOf(strs *batch.Strings) []float64 {
+	if e.written.strs == strs {
 		return e.written.numbers
 	}
-	numbers := grow(e.written.numbers, texts.Len())
+	numbers := grow(e.written.numbers, strs.Len())
 	for i := range numbers {
-		numbers[i] = value.NumberIn(texts.At(i))
+		numbers[i] = value.NumberIn(strs.At(i))
 	}
-	e.written.texts = texts
+	e.written.strs = strs
 	e.written.numbers = numbers
 	return numbers
 }

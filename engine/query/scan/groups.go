@@ -14,14 +14,14 @@ import (
 // Groups numbers the distinct values of a field, from 1. 0 is a missing value. The text "1", the number 1 and true
 // are three groups.
 type Groups struct {
-	byText map[string]uint32
-	byNum  map[uint64]uint32
-	byTime map[int64]uint32
-	values []any // string, float64, int64, value.BigInt, bool, value.Moment, value.Label or json text (value.RawJSON); values[0] is nil
-	recent []recentNumber
-	tables map[textsOf][]uint32 // groups by code of a dictionary; 0 for codes that were not seen
-	table  []uint32             // the same for other texts
-	byCode codeTables           // for fields that have only texts
+	byString map[string]uint32
+	byNum    map[uint64]uint32
+	byTime   map[int64]uint32
+	values   []any // string, float64, int64, value.BigInt, bool, value.Moment, value.Label or json text (value.RawJSON); values[0] is nil
+	recent   []recentNumber
+	tables   map[stringsOf][]uint32 // groups by code of a dictionary; 0 for codes that were not seen
+	table    []uint32               // the same for other strings
+	byCode   codeTables             // for fields that have only strings
 
 	byLabel  map[value.Label]uint32
 	computed *computed // of a field with a function
@@ -38,16 +38,16 @@ const (
 	golden     = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio, for Fibonacci hashing
 )
 
-type textsOf struct {
-	texts *batch.Strings
-	kind  batch.Kind
+type stringsOf struct {
+	strs *batch.Strings
+	kind batch.Kind
 }
 
 // NewGroups returns an empty numbering.
 func NewGroups() *Groups {
 	return &Groups{
-		byText: map[string]uint32{}, byNum: map[uint64]uint32{}, byTime: map[int64]uint32{},
-		values: []any{nil}, tables: map[textsOf][]uint32{}, byLabel: map[value.Label]uint32{},
+		byString: map[string]uint32{}, byNum: map[uint64]uint32{}, byTime: map[int64]uint32{},
+		values: []any{nil}, tables: map[stringsOf][]uint32{}, byLabel: map[value.Label]uint32{},
 	}
 }
 
@@ -99,11 +99,11 @@ func (g *Groups) text(kind batch.Kind, text []byte) uint32 {
 func (g *Groups) valueOf(kind batch.Kind, text []byte, v any) uint32 {
 	key := make([]byte, 0, 64)
 	key = append(append(key, byte(kind)), text...)
-	if i, ok := g.byText[string(key)]; ok {
+	if i, ok := g.byString[string(key)]; ok {
 		return i
 	}
 	i := uint32(len(g.values))
-	g.byText[string(key)] = i
+	g.byString[string(key)] = i
 	switch {
 	case v != nil:
 	case kind == batch.KindJSON:
@@ -185,7 +185,7 @@ func (g *Groups) Read(w *Worker, s *segment.Section, field Field, dst []uint32, 
 		if err != nil || !ok {
 			return err
 		}
-		return g.texts(w, c, batch.KindString, dst, from, to)
+		return g.strs(w, c, batch.KindString, dst, from, to)
 	case FieldEvent:
 		i := g.text(batch.KindString, []byte(s.Event()))
 		for r := range dst {
@@ -243,7 +243,7 @@ func (g *Groups) column(w *Worker, c segment.Column, dst []uint32, from, to int)
 	e := &w.eval
 	switch c.Kind() {
 	case batch.KindString, batch.KindJSON, batch.KindNumText:
-		return g.texts(w, c, c.Kind(), dst, from, to)
+		return g.strs(w, c, c.Kind(), dst, from, to)
 	case batch.KindNumber:
 		e.nums = grow(e.nums, to-from)
 		if err := c.Numbers(e.nums, from, to, &w.x); err != nil {
@@ -286,14 +286,14 @@ func (g *Groups) column(w *Worker, c segment.Column, dst []uint32, from, to int)
 	return nil
 }
 
-func (g *Groups) texts(w *Worker, c segment.Column, kind batch.Kind, dst []uint32, from, to int) error {
+func (g *Groups) strs(w *Worker, c segment.Column, kind batch.Kind, dst []uint32, from, to int) error {
 	e := &w.eval
 	e.codes = grow(e.codes, to-from)
-	texts, err := c.Codes(e.codes, from, to, &w.x)
+	strs, err := c.Codes(e.codes, from, to, &w.x)
 	if err != nil {
 		return err
 	}
-	table, err := g.tableOf(c, texts, kind)
+	table, err := g.tableOf(c, strs, kind)
 	if err != nil {
 		return err
 	}
@@ -302,7 +302,7 @@ func (g *Groups) texts(w *Worker, c segment.Column, kind batch.Kind, dst []uint3
 			continue
 		}
 		if table[code] == 0 {
-			table[code] = g.text(kind, texts.At(int(code-1)))
+			table[code] = g.text(kind, strs.At(int(code-1)))
 		}
 		dst[r] = table[code]
 	}
@@ -310,20 +310,20 @@ func (g *Groups) texts(w *Worker, c segment.Column, kind batch.Kind, dst []uint3
 }
 
 // tableOf returns the groups by code. Those of a dictionary are kept.
-func (g *Groups) tableOf(c segment.Column, texts *batch.Strings, kind batch.Kind) ([]uint32, error) {
+func (g *Groups) tableOf(c segment.Column, strs *batch.Strings, kind batch.Kind) ([]uint32, error) {
 	dict, err := c.Dict()
 	if err != nil {
 		return nil, err
 	}
-	if dict != texts {
-		g.table = grow(g.table, texts.Len()+1)
+	if dict != strs {
+		g.table = grow(g.table, strs.Len()+1)
 		clear(g.table)
 		return g.table, nil
 	}
-	key := textsOf{texts: texts, kind: kind}
+	key := stringsOf{strs: strs, kind: kind}
 	table := g.tables[key]
 	if table == nil {
-		table = make([]uint32, texts.Len()+1)
+		table = make([]uint32, strs.Len()+1)
 		g.tables[key] = table
 	}
 	return table, nil
@@ -597,7 +597,7 @@ func (t *Tuples) Pick(from []uint32) uint32 {
 	return t.of(0)
 }
 
-// NonEmpty reports whether no value of a combination is missing or an empty text.
+// NonEmpty reports whether no value of a combination is missing or an empty string.
 func (t *Tuples) NonEmpty(i uint32) bool {
 	for f, g := range t.tuples[i] {
 		if v := t.fields[f].Value(g); v == nil || v == "" {

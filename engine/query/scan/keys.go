@@ -449,8 +449,8 @@ func (w *Worker) For(persons Persons, id Identity) *Worker {
 	w.eval.worker = w
 	clear(w.eval.tests)
 	clear(w.eval.numbersBy)
-	w.eval.people = id.Persons()
-	w.eval.written.texts = nil
+	w.eval.population = id.Persons()
+	w.eval.written.strs = nil
 	w.x.Forget()
 	return w
 }

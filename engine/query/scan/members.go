@@ -166,13 +166,13 @@ func (m *Members) readArrays(w *Worker, s *segment.Section, from, to int) error 
 			continue
 		}
 		e.codes = grow(e.codes, to-from)
-		texts, err := c.Codes(e.codes, from, to, &w.x)
+		strs, err := c.Codes(e.codes, from, to, &w.x)
 		if err != nil {
 			return err
 		}
 		for i, code := range e.codes {
 			if code != 0 {
-				m.arrays[i] = texts.At(int(code - 1))
+				m.arrays[i] = strs.At(int(code - 1))
 			}
 		}
 	}
@@ -339,9 +339,9 @@ func (t *Test) acceptsJSON(value []byte) bool {
 func (t *Test) acceptsValue(v any) bool {
 	switch v := v.(type) {
 	case string:
-		return t.Text != nil && t.Text([]byte(v))
+		return t.String != nil && t.String([]byte(v))
 	case value.Label:
-		return t.Text != nil && t.Text([]byte(v.Text))
+		return t.String != nil && t.String([]byte(v.Text))
 	case float64:
 		return t.Number != nil && t.Number(v)
 	case int64:

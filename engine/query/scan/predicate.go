@@ -30,7 +30,7 @@ type Compiler struct {
 // AnyValue returns a test that every value passes, but not an explicit null.
 func AnyValue() Test {
 	return Test{
-		Text:   func([]byte) bool { return true },
+		String: func([]byte) bool { return true },
 		Number: func(float64) bool { return true },
 		Int:    func(int64) bool { return true },
 		Bool:   func(bool) bool { return true },
@@ -129,7 +129,7 @@ func (c *Compiler) Test(e parser.Expr) (field *parser.Field, t Test, negated boo
 	case *parser.In:
 		return &e.Field, c.oneOf(e.Values, c.coerces(&e.Field)), e.Negated
 	case *parser.Match:
-		t = Test{Text: matcher(e), IsSlow: e.Regexp != nil}
+		t = Test{String: matcher(e), IsSlow: e.Regexp != nil}
 		if c.coerces(&e.Field) {
 			t.JSON = func(v []byte) bool { return anyElement(v, t.acceptsString) }
 		}
@@ -148,7 +148,7 @@ func (c *Compiler) compare(op parser.CompareOp, v *parser.Literal) (t Test) {
 	switch v.Kind {
 	case parser.LitString:
 		want := []byte(v.Text)
-		return Test{Text: func(s []byte) bool { return op.Holds(bytes.Compare(s, want)) }}
+		return Test{String: func(s []byte) bool { return op.Holds(bytes.Compare(s, want)) }}
 	case parser.LitBool:
 		return Test{Bool: func(b bool) bool { return b == v.Bool }}
 	case parser.LitNull:

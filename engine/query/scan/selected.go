@@ -8,12 +8,12 @@ import (
 // The functions in this file read the selected rows of a range [from, to). rows are their offsets, ascending; nil selects all.
 // Values of other rows do not become groups, so a filter makes a breakdown by a field with many values cheap.
 
-// readCodes returns the codes of the selected rows and their texts. The codes are valid until the worker reads again.
+// readCodes returns the codes of the selected rows and their strings. The codes are valid until the worker reads again.
 func (w *Worker) readCodes(c segment.Column, rows []uint32, from, to int) ([]uint32, *batch.Strings, error) {
 	e := &w.eval
 	e.codes = grow(e.codes, to-from)
-	texts, err := c.Codes(e.codes, from, to, &w.x)
-	return Keep(e.codes, rows), texts, err
+	strs, err := c.Codes(e.codes, from, to, &w.x)
+	return Keep(e.codes, rows), strs, err
 }
 
 // Keep moves the values of the selected rows to the front and returns them. rows ascend and are distinct; nil selects all.
@@ -32,28 +32,28 @@ func (f *Field) IsStored() bool {
 	return f.Kind == FieldColumn && f.function == nil && f.Array == "" && f.Times == nil
 }
 
-// onlyTexts returns the column of a field if all of its values in a section are texts.
-func onlyTexts(s *segment.Section, field *Field) (texts segment.Column, ok bool, err error) {
+// onlyStrings returns the column of a field if all of its values in a section are strings.
+func onlyStrings(s *segment.Section, field *Field) (strs segment.Column, ok bool, err error) {
 	if !field.IsStored() {
-		return texts, false, nil
+		return strs, false, nil
 	}
 	columns, err := s.Columns(field.Path)
 	for _, c := range columns {
 		switch c.Kind() {
 		case batch.KindNull:
 		case batch.KindString:
-			texts, ok = c, true
+			strs, ok = c, true
 		default:
-			return texts, false, nil
+			return strs, false, nil
 		}
 	}
-	return texts, ok, err
+	return strs, ok, err
 }
 
 // Selected returns the groups of the selected rows, in the memory of buffer if it is large enough.
 func (g *Groups) Selected(w *Worker, s *segment.Section, field Field, buffer, rows []uint32, from, to int) ([]uint32, error) {
 	buffer = grow(buffer, to-from)
-	c, ok, err := onlyTexts(s, &field)
+	c, ok, err := onlyStrings(s, &field)
 	if err != nil {
 		return nil, err
 	}
@@ -64,25 +64,25 @@ func (g *Groups) Selected(w *Worker, s *segment.Section, field Field, buffer, ro
 	return g.byCode.read(w, c, buffer, rows, from, to, g.ofCode)
 }
 
-// ofCode returns the group of a text by its code.
-func (g *Groups) ofCode(texts *batch.Strings, code uint32) uint32 {
+// ofCode returns the group of a string by its code.
+func (g *Groups) ofCode(strs *batch.Strings, code uint32) uint32 {
 	if code == 0 {
 		return 0
 	}
-	return g.text(batch.KindString, texts.At(int(code-1)))
+	return g.text(batch.KindString, strs.At(int(code-1)))
 }
 
 // Selected returns the combinations of the selected rows, in the memory of buffer if it is large enough. There must be a field.
 func (t *Tuples) Selected(w *Worker, s *segment.Section, fields []Field, buffer, rows []uint32, from, to int) (_ []uint32, err error) {
 	buffer = grow(buffer, to-from)
 	if len(fields) == 1 { // the usual case takes one step from a code to its combination
-		c, ok, err := onlyTexts(s, &fields[0])
+		c, ok, err := onlyStrings(s, &fields[0])
 		if err != nil {
 			return nil, err
 		}
 		if ok {
-			return t.byCode.read(w, c, buffer, rows, from, to, func(texts *batch.Strings, code uint32) uint32 {
-				return t.one(t.fields[0].ofCode(texts, code))
+			return t.byCode.read(w, c, buffer, rows, from, to, func(strs *batch.Strings, code uint32) uint32 {
+				return t.one(t.fields[0].ofCode(strs, code))
 			})
 		}
 	}
@@ -104,35 +104,35 @@ type codeTables struct {
 }
 
 type codeTable struct {
-	texts   *batch.Strings
+	strs    *batch.Strings
 	numbers []uint32 // by code, plus 1; 0 for codes that were not seen
 }
 
-func (t *codeTables) of(texts *batch.Strings) []uint32 {
+func (t *codeTables) of(strs *batch.Strings) []uint32 {
 	for i := range t.latest {
-		if t.latest[i].texts == texts {
+		if t.latest[i].strs == strs {
 			return t.latest[i].numbers
 		}
 	}
 	table := &t.latest[t.oldest]
 	t.oldest = (t.oldest + 1) % len(t.latest)
-	table.texts = texts
-	table.numbers = grow(table.numbers, texts.Len()+1)
+	table.strs = strs
+	table.numbers = grow(table.numbers, strs.Len()+1)
 	clear(table.numbers)
 	return table.numbers
 }
 
 // read writes the numbers of the selected rows to dst and returns them. It calls number for codes that it has not seen.
 func (t *codeTables) read(w *Worker, c segment.Column, dst, rows []uint32, from, to int,
-	number func(texts *batch.Strings, code uint32) uint32,
+	number func(strs *batch.Strings, code uint32) uint32,
 ) ([]uint32, error) {
-	codes, texts, err := w.readCodes(c, rows, from, to)
+	codes, strs, err := w.readCodes(c, rows, from, to)
 	if err != nil {
 		return nil, err
 	}
-	table := t.of(texts)
+	table := t.of(strs)
 	for i := translate(dst, codes, table); i < len(codes); i += translate(dst[i:], codes[i:], table) {
-		table[codes[i]] = number(texts, codes[i]) + 1
+		table[codes[i]] = number(strs, codes[i]) + 1
 	}
 	return dst[:len(codes)], nil
 }
@@ -153,10 +153,10 @@ func translate(dst, codes, table []uint32) int {
 	return len(codes)
 }
 
-// Freeze drops all but the values, for a numbering that outlives its query, and returns about how many bytes their texts take.
+// Freeze drops all but the values, for a numbering that outlives its query, and returns about how many bytes their strings take.
 // Nothing can be added afterwards.
 func (g *Groups) Freeze() (bytes int64) {
-	for text := range g.byText {
+	for text := range g.byString {
 		bytes += int64(len(text))
 	}
 	*g = Groups{values: g.values}

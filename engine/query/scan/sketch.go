@@ -8,12 +8,12 @@ import (
 	"spoor/segment/batch"
 )
 
-// Sketch counts the texts of a column by their hash, in memory that does not depend on how many different ones there are.
-// Texts share counters, so a counter is an upper bound for each of its texts: a count-min sketch with one row (Cormode and
+// Sketch counts the strings of a column by their hash, in memory that does not depend on how many different ones there are.
+// Strings share counters, so a counter is an upper bound for each of its strings: a count-min sketch with one row (Cormode and
 // Muthukrishnan, 2005). It is not safe for concurrent use.
 type Sketch struct {
 	counters []int64
-	// Others is at least the number of rows whose value is not a text.
+	// Others is at least the number of rows whose value is not a string.
 	Others int
 
 	// Rows with a dictionary are counted by code first, so that each text is hashed once.
@@ -46,7 +46,7 @@ func (k *Sketch) Add(w *Worker, p Part, path string, from, to int) error {
 		switch c.Kind() {
 		case batch.KindNull:
 		case batch.KindString:
-			if err := k.addTexts(w, c, p.Where, from, to); err != nil {
+			if err := k.addStrings(w, c, p.Where, from, to); err != nil {
 				return err
 			}
 		default:
@@ -56,7 +56,7 @@ func (k *Sketch) Add(w *Worker, p Part, path string, from, to int) error {
 	return nil
 }
 
-func (k *Sketch) addTexts(w *Worker, c segment.Column, where *Filter, from, to int) (err error) {
+func (k *Sketch) addStrings(w *Worker, c segment.Column, where *Filter, from, to int) (err error) {
 	var selected Bits
 	if where != nil {
 		if selected, err = w.Select(where, c.Section(), from, to); err != nil {
@@ -72,14 +72,14 @@ func (k *Sketch) addTexts(w *Worker, c segment.Column, where *Filter, from, to i
 				continue
 			}
 		}
-		codes, texts, err := w.readCodes(c, rows, first, end)
+		codes, strs, err := w.readCodes(c, rows, first, end)
 		if err != nil {
 			return err
 		}
-		if texts != k.dict {
+		if strs != k.dict {
 			k.flush()
-			k.dict = texts
-			k.byCode = grow(k.byCode, texts.Len()+1)
+			k.dict = strs
+			k.byCode = grow(k.byCode, strs.Len()+1)
 			clear(k.byCode)
 		}
 		byCode := k.byCode
@@ -124,7 +124,7 @@ func (k *Sketch) Merge(o *Sketch) {
 	k.Others += o.Others
 }
 
-// Candidates returns a test that passes all texts with at least so many rows, some other texts, and all values of other types.
+// Candidates returns a test that passes all strings with at least so many rows, some other strings, and all values of other types.
 func (k *Sketch) Candidates(rows int64) Test {
 	frequent := Bits{}.resize(len(k.counters))
 	for i, n := range k.Counters() {
@@ -133,6 +133,6 @@ func (k *Sketch) Candidates(rows int64) Test {
 		}
 	}
 	test := AnyValue()
-	test.Text = func(text []byte) bool { return frequent.Has(k.counterOf(text)) }
+	test.String = func(text []byte) bool { return frequent.Has(k.counterOf(text)) }
 	return test
 }

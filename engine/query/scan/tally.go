@@ -257,7 +257,7 @@ func (f *Filter) tallyTest(s *segment.Section) (n int, ok bool, err error) {
 		return 0, false, nil
 	}
 	if f.field.Kind == FieldEvent {
-		if f.test.Text != nil && f.test.Text([]byte(s.Event())) {
+		if f.test.String != nil && f.test.String([]byte(s.Event())) {
 			return s.Rows(), true, nil
 		}
 		return 0, true, nil
@@ -293,7 +293,7 @@ func (t *Test) isOutside(c segment.Column) bool {
 }
 
 func (f *Filter) tallyColumn(c segment.Column) (n int, ok bool, err error) {
-	text := f.test.Text
+	text := f.test.String
 	switch c.Kind() {
 	case batch.KindNumber:
 		return 0, f.test.Number == nil || f.test.isOutside(c), nil

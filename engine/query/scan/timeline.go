@@ -67,7 +67,7 @@ func (w *Worker) Timeline(files []DayFile, times Times, withRows bool, out *Time
 			lines = lines[:len(lines)+1]
 		}
 	}
-	for step := 1; step < len(lines); step *= 2 { // neighbours, so that older files stay first
+	for step := 1; step < len(lines); step *= 2 { // neighbors, so that older files stay first
 		for i := 0; i+step < len(lines); i += 2 * step {
 			second := len(lines[i].K)
 			lines[i].append(&lines[i+step])

@@ -55,7 +55,7 @@ func (t *Trait) Empty() bool { return len(t.leaves) == 0 }
 // Value returns the value of a person; nil for none.
 func (t *Trait) Value(person uint32) any { return t.values[t.codes[person]] }
 
-// First returns the first person with the same value, by person; none for those without a value or with an empty text.
+// First returns the first person with the same value, by person; none for those without a value or with an empty string.
 func (t *Trait) First(none uint32) []uint32 {
 	groups := NewGroups()
 	of := make([]uint32, len(t.values)) // group by code
@@ -97,7 +97,7 @@ func (t *Trait) Where(test Test) *Filter {
 func (t *Test) Accepts(l *event.Leaf) bool {
 	switch l.Kind {
 	case batch.KindString:
-		return t.Text != nil && t.Text(l.Text)
+		return t.String != nil && t.String(l.Text)
 	case batch.KindNumber:
 		return t.Number != nil && t.Number(l.Num)
 	case batch.KindInt:

@@ -9,7 +9,7 @@ import (
 	"spoor/index"
 )
 
-// accounts are the people with the same value of a trait, such as a company. For queries, they are one person:
+// accounts are the persons with the same value of a trait, such as a company. For queries, they are one person:
 // the first of them.
 type accounts struct {
 	*engine.Identity
@@ -36,7 +36,7 @@ func (a *accounts) Person(person uint32) uint32 {
 	return a.Identity.Person(person)
 }
 
-// members returns the people of a set of accounts.
+// members returns the persons of a set of accounts.
 func (a *accounts) members(set index.Bits) index.Bits {
 	out := index.NewBits(a.Persons())
 	for p, first := range a.first {

@@ -6,7 +6,7 @@ import (
 	"spoor/engine/query/scan"
 )
 
-// CellPersons collects the people of a cell: their number, and one page of names.
+// CellPersons collects the persons of a cell: their number, and one page of names.
 type CellPersons struct {
 	units scan.Identity
 	Count int

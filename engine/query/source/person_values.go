@@ -12,7 +12,7 @@ import (
 	"spoor/segment"
 )
 
-// personValues are the first or the last values that events of people had in a field: initial(f) and latest(f).
+// personValues are the first or the last values that events of persons had in a field: initial(f) and latest(f).
 //
 // They are found once for the stored files. After that, only new files and the events in memory are read. Compaction
 // writes events again, which changes nothing, and deletions start all over.
@@ -37,7 +37,7 @@ type personValue struct {
 // personValueBytes is the memory of a personValue.
 const personValueBytes = 16
 
-// maxPersonValues is the size of the cache in bytes: eight million people in one field.
+// maxPersonValues is the size of the cache in bytes: eight million persons in one field.
 const maxPersonValues = 128 << 20
 
 // personValueCache keeps the values of the stored files by field. They must not be changed.
@@ -81,7 +81,7 @@ func (c *personValueCache) put(field string, v *personValues) {
 	c.of[field] = v
 }
 
-// clone returns a copy that can be changed, with room for so many people.
+// clone returns a copy that can be changed, with room for so many persons.
 func (v *personValues) clone(persons int) *personValues {
 	c := *v
 	c.of = make([]personValue, persons)
@@ -93,7 +93,7 @@ func (v *personValues) clone(persons int) *personValues {
 
 // readPersonValues returns the values of initial(f) or latest(f).
 func (x *Source) readPersonValues(f *parser.Field) (*scan.Trait, error) {
-	// The values are those of people, also in a query that counts accounts, and of all their events.
+	// The values are those of persons, also in a query that counts accounts, and of all their events.
 	inner := x.newInner(&parser.Query{Kind: parser.KindEvents, TZ: x.Query.TZ, Range: x.Query.Range})
 	inner.traits = &traits{byField: map[string]*scan.Trait{}}
 	defer func() { x.Counters.Rows.Add(inner.Counters.Rows.Load()) }()
@@ -130,7 +130,7 @@ func (x *Source) readPersonValues(f *parser.Field) (*scan.Trait, error) {
 	return current.trait(x.View.Identity), nil
 }
 
-// trait returns the value of each person. People who were merged since the events were read share theirs.
+// trait returns the value of each person. Persons who were merged since the events were read share theirs.
 func (v *personValues) trait(persons *engine.Identity) *scan.Trait {
 	for p := range v.of {
 		if current := &v.of[persons.Person(uint32(p))]; current != &v.of[p] && v.replaces(&v.of[p], current) {
@@ -225,7 +225,7 @@ func (x *Source) addPersonValues(v *personValues, f *parser.Field, days []Day) e
 	return nil
 }
 
-// personValueReader finds the values of a range of people.
+// personValueReader finds the values of a range of persons.
 type personValueReader struct {
 	x        *Source
 	w        *scan.Worker

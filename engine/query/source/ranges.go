@@ -46,7 +46,7 @@ func RowsOf(days []Day, sels ...*Selection) int {
 	return rows
 }
 
-// RowsOfLargest is rowsOf for the day that has most.
+// RowsOfLargest is RowsOf for the day that has most.
 func RowsOfLargest(days []Day, sels ...*Selection) (rows int) {
 	for d := range days {
 		rows = max(rows, RowsOf(days[d:d+1], sels...))
@@ -144,7 +144,7 @@ func (x *Source) Parallel(ranges []scan.Persons, f func(i int, w *scan.Worker) e
 // Shares returns how many workers share some ranges.
 func (x *Source) Shares(ranges []scan.Persons) int { return min(len(ranges), max(x.Limits.Workers, 1)) }
 
-// InShares is parallel for results that are too large to keep one for each range. Each worker gets a share of neighbouring ranges,
+// InShares is Parallel for results that are too large to keep one for each range. Each worker gets a share of neighboring ranges,
 // always the same ones, and calls f with them in order.
 func (x *Source) InShares(ranges []scan.Persons, f func(share int, w *scan.Worker) error) error {
 	shares := x.Shares(ranges)

@@ -117,7 +117,7 @@ func (x *Source) EachPerson(w *scan.Worker, days []Day, sels []*Selection, all s
 	return x.EachPersonExcluding(w, days, sels, nil, all, g, f)
 }
 
-// EachPersonExcluding is eachPerson with exclusions besides the selections.
+// EachPersonExcluding is EachPerson with exclusions besides the selections.
 func (x *Source) EachPersonExcluding(w *scan.Worker, days []Day, sels, voids []*Selection, all scan.Times, g *scan.Gather,
 	f func(person uint32, events []kernel.Event) error,
 ) error {
@@ -146,25 +146,25 @@ func (x *Source) EachPersonExcluding(w *scan.Worker, days []Day, sels, voids []*
 	return g.Each(w.Persons, f)
 }
 
-// PersonsWith returns the people with an event of first, for Gather.Wanted. It is nil if their events are not much fewer than
+// PersonsWith returns the persons with an event of first, for Gather.Wanted. It is nil if their events are not much fewer than
 // those of all selections.
 func (x *Source) PersonsWith(w *scan.Worker, days []Day, first *Selection, times scan.Times, all ...*Selection) ([]uint64, error) {
 	const share = 4
 	if RowsOf(days, first) > RowsOf(days, all...)/share {
 		return nil, nil
 	}
-	people := NoPersons(w)
-	return people, x.MarkPersons(w, days, first, times, people)
+	persons := NoPersons(w)
+	return persons, x.MarkPersons(w, days, first, times, persons)
 }
 
-// NoPersons returns an empty set for the people of a worker.
+// NoPersons returns an empty set for the persons of a worker.
 func NoPersons(w *scan.Worker) scan.Bits { return make(scan.Bits, (w.Persons.Hi-w.Persons.Lo+63)/64) }
 
-// MarkPersons adds the people with a selected event to a set.
-func (x *Source) MarkPersons(w *scan.Worker, days []Day, sel *Selection, times scan.Times, people scan.Bits) error {
+// MarkPersons adds the persons with a selected event to a set.
+func (x *Source) MarkPersons(w *scan.Worker, days []Day, sel *Selection, times scan.Times, persons scan.Bits) error {
 	return x.EachKeys(w, days, sel, times, func(_ int32, keys []uint64) {
 		for _, key := range keys {
-			people.Set(int(segment.KeyPerson(key) - w.Persons.Lo))
+			persons.Set(int(segment.KeyPerson(key) - w.Persons.Lo))
 		}
 	})
 }
@@ -268,20 +268,6 @@ func (x *Source) dayFiles(d *Day, sels, voids []*Selection, everything bool,
 	return out, nil
 }
 
-// EachKeys calls each with the selected rows of the worker's persons, day by day.
-func (x *Source) EachKeys(w *scan.Worker, days []Day, sel *Selection, times scan.Times,
-	each func(day int32, keys []uint64),
-) error {
-	var keys DayKeys
-	for d := range days {
-		if err := x.ReadKeys(w, &days[d], sel, times, &keys); err != nil {
-			return err
-		}
-		each(days[d].Number, keys.K)
-	}
-	return nil
-}
-
 // DayKeys reads the keys of the selected events of a day for one worker, and keeps its buffers.
 type DayKeys struct {
 	scan.Keys
@@ -304,3 +290,19 @@ func (x *Source) ReadKeys(w *scan.Worker, d *Day, sel *Selection, times scan.Tim
 	x.Counters.Rows.Add(int64(len(k.K)))
 	return err
 }
+
+// EachKeys calls each with the selected rows of the worker's persons, day by day.
+func (x *Source) EachKeys(w *scan.Worker, days []Day, sel *Selection, times scan.Times,
+	each func(day int32, keys []uint64),
+) error {
+	var keys DayKeys
+	for d := range days {
+		if err := x.ReadKeys(w, &days[d], sel, times, &keys); err != nil {
+			return err
+		}
+		each(days[d].Number, keys.K)
+	}
+	return nil
+}
+
+

@@ -26,7 +26,7 @@ type Store interface {
 	Document(kind, name string) (engine.Document, bool)
 }
 
-// Limits bound one query. DefaultLimits replace the zero value.
+// Limits bound one query. query.DefaultLimits replace the zero value.
 type Limits struct {
 	Buckets int   // points of a series
 	Groups  int   // distinct values of a breakdown
@@ -186,7 +186,7 @@ func (x *Source) Previous() (*Source, result.TimeRange) {
 	return inner, result.TimeRange{From: x.FormatLocal(from), To: x.FormatLocal(to)}
 }
 
-// traits are the values of people that a query has read. Inner queries share them.
+// traits are the values of persons that a query has read. Inner queries share them.
 type traits struct {
 	sync.Mutex // workers read traits, too
 	byField    map[string]*scan.Trait

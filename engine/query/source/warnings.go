@@ -96,7 +96,7 @@ func (x *Source) known(f *parser.Field) {
 // periodNames are words that `every` takes and that people write after `by`.
 var periodNames = []string{"minute", "hour", "day", "week", "month", "quarter", "year"}
 
-// elsewhere returns a field of the same name in another scope: properties, context or the traits of people.
+// elsewhere returns a field of the same name in another scope: properties, context or the traits of persons.
 func (x *Source) elsewhere(scope, name string) string {
 	for _, other := range []string{"context", "properties"} {
 		path := other + "." + name

@@ -65,7 +65,7 @@ func (t *Tile) isPublic() bool {
 		return true
 	}
 	q, err := parser.Parse(t.Query)
-	return err == nil && !q.ListsPeople()
+	return err == nil && !q.ListsPersons()
 }
 
 // PublicQuery returns the query that a tile shows to visitors. period is "" or one of PublicPeriods.

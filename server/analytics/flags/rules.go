@@ -177,9 +177,9 @@ func (r *rules) feature(c *compiled, now time.Time) (*growthBookFeature, error) 
 				out.Coverage = nil // so that it applies to those without an ID, too
 			}
 		}
-		dividesPeople := out.Coverage != nil || rule.IsExperiment()
-		c.isPrivate = c.isPrivate || where.holds != nil && where.exported == nil || dividesPeople && rule.isPersonal()
-		c.onlyOne = c.onlyOne && where.holds == nil && !dividesPeople
+		dividesPersons := out.Coverage != nil || rule.IsExperiment()
+		c.isPrivate = c.isPrivate || where.holds != nil && where.exported == nil || dividesPersons && rule.isPersonal()
+		c.onlyOne = c.onlyOne && where.holds == nil && !dividesPersons
 		f.Rules = append(f.Rules, out)
 	}
 	return f, nil

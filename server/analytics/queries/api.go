@@ -189,7 +189,7 @@ func (a *API) runQuery(ctx *fasthttp.RequestCtx, text string, opt Options) error
 	if err != nil {
 		return err
 	}
-	if q.ListsPeople() || q.Dependencies()&parser.OnIDs != 0 {
+	if q.ListsPersons() || q.Dependencies()&parser.OnIDs != 0 {
 		a.env.HTTP.Record(ctx, queryAction)
 	}
 	if role := httpd.CallerOf(ctx).Restriction(); role != nil {

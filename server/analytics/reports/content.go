@@ -221,7 +221,7 @@ func (r *Reports) runSection(ctx context.Context, c composer, text string, filte
 	if q, err = q.WithFilters(filters); err != nil {
 		return nil, err
 	}
-	if q.ListsPeople() && q.Kind != parser.KindUsers {
+	if q.ListsPersons() && q.Kind != parser.KindUsers {
 		return &section{Note: c.lang.isPrivate}, nil
 	}
 	result, err := r.Query(ctx, q.Resolved(c.due))

@@ -818,7 +818,7 @@ func (r *reader) experiment(rows []row) *query.ExperimentResult {
 			continue
 		}
 		responses[goal-1] = append(responses[goal-1], query.Response{
-			Variant: r.Key(0, x[1]), Converted: x.int(2) > 0, Value: x.number(3), Before: x.number(4), People: x.int(5),
+			Variant: r.Key(0, x[1]), Converted: x.int(2) > 0, Value: x.number(3), Before: x.number(4), Persons: x.int(5),
 		})
 	}
 	a := experiment.NewResult(r.q, responses, multiple)

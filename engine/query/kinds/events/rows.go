@@ -23,9 +23,9 @@ type RowReader struct {
 	nums    []float64
 	ints    []int64
 	has     []bool
-	texts   []byte // shared by the events that are being read
+	strs    []byte // shared by the events that are being read
 
-	chunk int // how many events dayEvents reads at once
+	chunk int // how many events are read at once
 	limit int // of bytes
 	bytes int // of the events that are being read
 }
@@ -34,10 +34,10 @@ const (
 	// MaxChunkBytes limits the events that are in memory together. The events of a short time are all over the files, which are sorted
 	// by person, so each chunk decodes much of a day. The fewer chunks, the better.
 	MaxChunkBytes = 16 << 20
-	// ChunkShrink is by what factor fewer events are read after errTooLong.
+	// ChunkShrink is by what factor fewer events are read after ErrTooLong.
 	ChunkShrink = 4
-	// textsBytes is how much memory for texts is allocated at once.
-	textsBytes = 16 << 10
+	// stringsBytes is how much memory for strings is allocated at once.
+	stringsBytes = 16 << 10
 	// firstLeaves is for how many values of an event there is memory at first, at most.
 	firstLeaves = 16
 
@@ -53,11 +53,11 @@ func (r *RowReader) keep(text []byte) []byte {
 	if r.bytes += len(text); r.bytes > r.limit || text == nil {
 		return nil
 	}
-	if r.texts == nil || len(text) > cap(r.texts)-len(r.texts) {
-		r.texts = make([]byte, 0, max(len(text), textsBytes))
+	if r.strs == nil || len(text) > cap(r.strs)-len(r.strs) {
+		r.strs = make([]byte, 0, max(len(text), stringsBytes))
 	}
-	r.texts = append(r.texts, text...)
-	return slices.Clip(r.texts[len(r.texts)-len(text):])
+	r.strs = append(r.strs, text...)
+	return slices.Clip(r.strs[len(r.strs)-len(text):])
 }
 
 // add adds a value to an event.
@@ -67,7 +67,7 @@ func (r *RowReader) add(row *event.Row, l event.Leaf) {
 	r.bytes += (cap(row.Leaves) - before) * leafBytes
 }
 
-// Read returns the events of refs, in the order of refs. It returns errTooLong if they need more memory than maxBytes.
+// Read returns the events of refs, in the order of refs. It returns ErrTooLong if they need more memory than maxBytes.
 func (r *RowReader) Read(parts []scan.Part, refs []Ref, maxBytes int) ([]*event.Row, error) {
 	r.bytes, r.limit = len(refs)*rowBytes, maxBytes
 	all := make([]event.Row, len(refs))
@@ -250,13 +250,13 @@ func (r *RowReader) meta(column func() (segment.Column, bool, error), from, to i
 	if err != nil || !ok {
 		return err
 	}
-	texts, err := c.Codes(r.codes, from, to, &r.scratch)
+	strs, err := c.Codes(r.codes, from, to, &r.scratch)
 	if err != nil {
 		return err
 	}
 	each(func(row *event.Row, at int) {
 		if code := r.codes[at]; code != 0 {
-			set(row, texts.At(int(code-1)))
+			set(row, strs.At(int(code-1)))
 		}
 	})
 	return nil
@@ -295,7 +295,7 @@ func (r *RowReader) column(c segment.Column, from, to int, each func(func(*event
 		})
 		return nil
 	}
-	texts, err := c.Codes(r.codes, from, to, &r.scratch)
+	strs, err := c.Codes(r.codes, from, to, &r.scratch)
 	if err != nil {
 		return err
 	}
@@ -306,8 +306,8 @@ func (r *RowReader) column(c segment.Column, from, to int, each func(func(*event
 		}
 		l := event.Leaf{}
 		switch {
-		case texts != nil:
-			l.Text = r.keep(texts.At(int(code - 1)))
+		case strs != nil:
+			l.Text = r.keep(strs.At(int(code - 1)))
 		case c.Kind() == batch.KindBool:
 			l.Bool = code == 2
 		}

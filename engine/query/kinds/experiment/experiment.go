@@ -26,9 +26,9 @@ type Result struct {
 	Goals []GoalResult `json:"goals,omitempty"`
 	// Guardrails are what the variants must not make worse.
 	Guardrails []GuardrailResult `json:"guardrails,omitempty"`
-	// SRM is the p-value of a sample ratio mismatch: that people were distributed as `split` says, or evenly.
+	// SRM is the p-value of a sample ratio mismatch: that persons were distributed as `split` says, or evenly.
 	SRM *float64 `json:"srm_p_value"`
-	// Multiple counts people who saw two variants. Variants does not include them.
+	// Multiple counts persons who saw two variants. Variants does not include them.
 	Multiple int `json:"multiple_variants"`
 }
 
@@ -68,7 +68,7 @@ type Variant struct {
 	Harmed bool `json:"harmed,omitempty"`
 
 	difference float64    // from the control
-	responses  []response // of the people who have one other than 0
+	responses  []response // of the persons who have one other than 0
 }
 
 // response is what one person contributes to a mean.
@@ -166,27 +166,27 @@ func (x *plan) Finish(whole *partial) (*Result, error) {
 	return x.compareGoals(measured, whole.Multiple), nil
 }
 
-// Response is what some people of a variant did for a goal.
+// Response is what some persons of a variant did for a goal.
 type Response struct {
 	Variant   any // as in Variant.Name
-	People    int
+	Persons   int
 	Converted bool    // they reached the goal after the exposure
 	Value     float64 // the sum of each person's values, or 1 if the goal has none and they reached it
 	Before    float64 // the same before the exposure, for `cuped`
 }
 
-// NewResult compares the variants of an experiment whose people were counted elsewhere. responses has those to
-// each of parser.Experiment.Targets. multiple is the number of people who saw several variants.
+// NewResult compares the variants of an experiment whose persons were counted elsewhere. responses has those to
+// each of parser.Experiment.Targets. multiple is the number of persons who saw several variants.
 func NewResult(q *parser.Query, responses [][]Response, multiple int) *Result {
 	whole := &partial{Goals: make([][]tally, len(responses)), Multiple: multiple}
 	for goal := range responses {
 		for _, r := range responses[goal] {
-			t := tally{Variant: r.Variant, Users: r.People}
+			t := tally{Variant: r.Variant, Users: r.Persons}
 			if r.Converted {
-				t.Converted = r.People
+				t.Converted = r.Persons
 			}
 			if r.Converted || r.Before != 0 {
-				t.Responses = slices.Repeat([]response{{r.Value, r.Before, r.Converted}}, r.People)
+				t.Responses = slices.Repeat([]response{{r.Value, r.Before, r.Converted}}, r.Persons)
 			}
 			whole.Goals[goal] = append(whole.Goals[goal], t)
 		}
@@ -238,7 +238,7 @@ func (x *plan) guardrail(variants []Variant, g *parser.Guardrail, control int) (
 	return r
 }
 
-// sampleRatio returns the p-value of the distribution of people; nil without several variants.
+// sampleRatio returns the p-value of the distribution of persons; nil without several variants.
 func (x *plan) sampleRatio(variants []Variant) *float64 {
 	split := x.Query.Experiment.Split
 	var users []int
@@ -271,7 +271,7 @@ func (x *plan) sampleRatio(variants []Variant) *float64 {
 func (x *plan) measureGoal(goal target) (tallies []tally, multiple int, err error) {
 	ex := x.Query.Experiment
 	sels := []*source.Selection{x.exposure, goal.events}
-	// Goals may follow after the range, so that people who came late have the same chance.
+	// Goals may follow after the range, so that persons who came late have the same chance.
 	times := scan.Times{From: x.From - ex.Cuped, To: math.MaxInt64}
 	if ex.Within > 0 {
 		times.To = x.To + ex.Within + 1
@@ -434,7 +434,7 @@ func (x *plan) compareVariants(out *GoalResult, goal *parser.Goal, control int) 
 	}
 }
 
-// capResponses limits values to a percentile of those of the people who reached the goal, whatever their variant.
+// capResponses limits values to a percentile of those of the persons who reached the goal, whatever their variant.
 func capResponses(variants []Variant, percentile float64) *float64 {
 	var values kernel.Floats
 	for i := range variants {
@@ -447,7 +447,7 @@ func capResponses(variants []Variant, percentile float64) *float64 {
 	if values.Count == 0 {
 		return nil
 	}
-	limit := max(0, values.Percentile(percentile)) // people without a value have 0
+	limit := max(0, values.Percentile(percentile)) // persons without a value have 0
 	for i := range variants {
 		for k := range variants[i].responses {
 			r := &variants[i].responses[k]

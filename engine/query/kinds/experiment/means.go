@@ -10,11 +10,11 @@ import (
 	"spoor/engine/query/kernel"
 )
 
-// sample is what a test of means needs to know about the people of a variant.
+// sample is what a test of means needs to know about the persons of a variant.
 type sample struct {
 	users      float64
 	total      float64
-	mean       float64 // with CUPED, adjusted by what people did before the exposure
+	mean       float64 // with CUPED, adjusted by what persons did before the exposure
 	unadjusted float64
 	variance   float64 // of mean, for one person
 	before     float64 // mean before the exposure
@@ -23,7 +23,7 @@ type sample struct {
 	responses  []response
 }
 
-// newSample computes the moments of responses; people without one count as 0. It sorts responses, so that the sums do
+// newSample computes the moments of responses; persons without one count as 0. It sorts responses, so that the sums do
 // not depend on the number of workers.
 func newSample(responses []response, users int) sample {
 	slices.SortFunc(responses, func(a, b response) int {
@@ -76,9 +76,9 @@ func (p proportion) sample() sample {
 // difference compares the means of two samples.
 type difference struct{ a, control sample }
 
-// newDifference adjusts both means by what their people did before the exposure, if that is known (CUPED). As in Deng
+// newDifference adjusts both means by what their persons did before the exposure, if that is known (CUPED). As in Deng
 // et al., Improving the Sensitivity of Online Controlled Experiments by Utilizing Pre-Experiment Data (2013), the
-// factor is the slope of a regression over all people.
+// factor is the slope of a regression over all persons.
 func newDifference(a, control sample) difference {
 	// The sums for both samples together have a part from the distance between their means.
 	between := a.users * control.users / (a.users + control.users)
@@ -157,13 +157,13 @@ func (d *difference) liftError() float64 {
 
 // The sequential test is the asymptotic confidence sequence of Waudby-Smith et al., Time-uniform central limit theory
 // and asymptotic confidence sequences (2023), equations 9 and 155, as in GrowthBook. It holds at all times together,
-// and is narrowest when about sequentialUsers people take part.
+// and is narrowest when about sequentialUsers persons take part.
 const (
 	sequentialUsers = 5000
 	errorRate       = 0.05
 )
 
-// mixture returns the number of people times the squared parameter rho of the sequence, by equation 161.
+// mixture returns the number of persons times the squared parameter rho of the sequence, by equation 161.
 func (d *difference) mixture() float64 {
 	doubled := -2 * math.Log(errorRate)
 	return (d.a.users + d.control.users) * (doubled + math.Log(doubled+1)) / sequentialUsers

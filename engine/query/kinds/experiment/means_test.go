@@ -12,7 +12,7 @@ import (
 	"spoor/internal/race"
 )
 
-// generated returns the responses of the people of a variant, from a linear congruential generator.
+// generated returns the responses of the persons of a variant, from a linear congruential generator.
 func generated(seed uint64, users int, rate, scale float64) (all []response) {
 	next := func() float64 {
 		seed = (seed*1103515245 + 12345) % (1 << 31)
@@ -101,7 +101,7 @@ func simulations() int {
 	return 400
 }
 
-// buyers are people of whom a fifth buys, the more the more they bought before; lift is on top of their expected value.
+// buyers are persons of whom a fifth buys, the more the more they bought before; lift is on top of their expected value.
 func buyers(r *rand.Rand, n int, lift float64) []response {
 	all := make([]response, n)
 	for i := range all {

@@ -41,7 +41,7 @@ type FunnelNumbers struct {
 	Points        []Point        `json:"points,omitempty"`
 }
 
-// Point is the funnel of the people who entered it in the period that begins at T.
+// Point is the funnel of the persons who entered it in the period that begins at T.
 type Point struct {
 	T     string `json:"t"`
 	Steps []Step `json:"steps"`
@@ -230,7 +230,7 @@ func (x *plan) funnelRanges() ([]scan.Persons, error) {
 	return x.GatherRanges(days, slices.Concat(walk.sels, walk.voids)...)
 }
 
-// counts counts the people of one group by step.
+// counts counts the persons of one group by step.
 type counts struct {
 	Key   []any
 	Users []int

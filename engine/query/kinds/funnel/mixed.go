@@ -25,16 +25,16 @@ func (x *plan) sweepAndWalk(w *scan.Worker, sweep, walk func(only scan.Bits) err
 	return walk(walked)
 }
 
-// splitPersons returns the people for whom a funnel is a plain one, and those who have an excluded event or two events at the same
+// splitPersons returns the persons for whom a funnel is a plain one, and those who have an excluded event or two events at the same
 // time. Those whom `never` leaves out are in neither set.
 func (x *plan) splitPersons(w *scan.Worker) (swept, walked scan.Bits, err error) {
 	walked, leftOut := source.NoPersons(w), source.NoPersons(w)
 	for i, sel := range x.walk.voids {
-		people, times := walked, x.all
+		persons, times := walked, x.all
 		if x.walk.never>>i&1 != 0 {
-			people, times.To = leftOut, min(times.To, x.To)
+			persons, times.To = leftOut, min(times.To, x.To)
 		}
-		if err := x.MarkPersons(w, x.days, sel, times, people); err != nil {
+		if err := x.MarkPersons(w, x.days, sel, times, persons); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -51,12 +51,12 @@ func (x *plan) splitPersons(w *scan.Worker) (swept, walked scan.Bits, err error)
 	return swept, walked, nil
 }
 
-// tiesMatter reports whether a sweep cannot count people who have two events of the funnel at the same time.
+// tiesMatter reports whether a sweep cannot count persons who have two events of the funnel at the same time.
 func (x *plan) tiesMatter() bool { return !distinctSteps(x.Query.Funnel) || x.groupsSeveralNames() }
 
-// markTies adds the people to a set who have two events with the names of steps at the same time. It ignores conditions, which
+// markTies adds the persons to a set who have two events with the names of steps at the same time. It ignores conditions, which
 // take longer to evaluate than they would save.
-func (x *plan) markTies(w *scan.Worker, people scan.Bits) error {
+func (x *plan) markTies(w *scan.Worker, persons scan.Bits) error {
 	names := &source.Selection{}
 	for _, sel := range x.sels {
 		for _, a := range sel.Alternatives {
@@ -66,7 +66,7 @@ func (x *plan) markTies(w *scan.Worker, people scan.Bits) error {
 	return x.EachKeys(w, x.days, names, x.all, func(_ int32, keys []uint64) {
 		for i := 1; i < len(keys); i++ {
 			if keys[i] == keys[i-1] {
-				people.Set(int(segment.KeyPerson(keys[i]) - w.Persons.Lo))
+				persons.Set(int(segment.KeyPerson(keys[i]) - w.Persons.Lo))
 			}
 		}
 	})

@@ -49,7 +49,7 @@ func Persons(src *source.Source, at result.Cell) (*source.CellPersons, error) {
 	return sum, err
 }
 
-// cell finds the people of a step in one range of persons.
+// cell finds the persons of a step in one range of persons.
 type cell struct {
 	*source.CellPersons
 	at     result.Cell

@@ -10,7 +10,7 @@ import (
 type strategyChoice struct {
 	kind   strategyKind
 	reason string // why no faster strategy is exact
-	// sweepsOthers: only people with certain events need this strategy, and sweepSteps counts the others. See sweepAndWalk.
+	// sweepsOthers: only persons with certain events need this strategy, and sweepSteps counts the others. See sweepAndWalk.
 	sweepsOthers bool
 }
 
@@ -58,7 +58,7 @@ func (x *plan) chooseStrategy() strategyChoice {
 		applies bool
 		kind    strategyKind
 		reason  string
-		toSome  bool // whether people without certain events are not affected
+		toSome  bool // whether persons without certain events are not affected
 	}{
 		{f.HasAll(), walkPersons, "the events of a step can happen in any order", everybody},
 		{optional, searchChains, "a chain can skip optional steps", everybody},

@@ -81,7 +81,7 @@ func (k *walker) everything() bool {
 	return k.rules.Order == kernel.Strict || k.x.Query.Funnel.Per.Kind == parser.PerSession
 }
 
-// run adds people to p: those with a bit in only, or all if it is nil.
+// run adds persons to p: those with a bit in only, or all if it is nil.
 func (k *walker) run(w *scan.Worker, days []source.Day, all scan.Times, only scan.Bits, p *partial) error {
 	x := k.x
 	n := k.rules.Steps
@@ -146,7 +146,7 @@ func (k *walker) run(w *scan.Worker, days []source.Day, all scan.Times, only sca
 	})
 }
 
-// unitWalk counts the units of one range of persons: people, sessions, or people with one value of a field.
+// unitWalk counts the units of one range of persons: persons, sessions, or persons with one value of a field.
 type unitWalk struct {
 	*walker
 	p      *partial

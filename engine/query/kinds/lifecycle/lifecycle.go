@@ -22,14 +22,14 @@ type Result struct {
 }
 
 // Group is the lifecycle of one group. The first event of a person in a period decides their group, and for
-// dormant people that in the period before.
+// dormant persons that in the period before.
 type Group struct {
 	Key    []any   `json:"key"`
 	Other  bool    `json:"other,omitempty"`
 	Points []Point `json:"points"`
 }
 
-// Point divides the people of a period: New did it for the first time ever, Returning also in the
+// Point divides the persons of a period: New did it for the first time ever, Returning also in the
 // previous period, Resurrecting after a break. Dormant did it in the previous period, but not in this one.
 type Point struct {
 	T            string `json:"t"`
@@ -124,7 +124,7 @@ func (x *plan) Finish(all *partial) (*Result, error) {
 	return a, nil
 }
 
-// lifecycleGroups counts the people of each group.
+// lifecycleGroups counts the persons of each group.
 type lifecycleGroups struct {
 	*source.PersonGroups // period 0 is the one before the first
 	out                  *Result
@@ -155,7 +155,7 @@ func (x *plan) newLifecycleGroups(a *Result, found *source.PersonGroups, active,
 	return &lifecycleGroups{found, a, place}
 }
 
-// count divides the people of period i. whole also has those who were only active in a part of it that the range cuts.
+// count divides the persons of period i. whole also has those who were only active in a part of it that the range cuts.
 func (g *lifecycleGroups) count(i int, active, fresh, previous, whole index.Bits) {
 	for _, m := range g.Members[i+1] {
 		if !active.Has(m.Person) {

@@ -38,7 +38,7 @@ type PathsTotals struct {
 	users int // persons with such a path
 }
 
-// Link is how often one step followed another, and for how many people. Depth counts from the first step, or from
+// Link is how often one step followed another, and for how many persons. Depth counts from the first step, or from
 // the last one in paths that only have an end.
 type Link struct {
 	Depth int    `json:"depth"`

@@ -16,35 +16,6 @@ import (
 	"spoor/segment"
 )
 
-// Persons finds the persons behind one number of a retention.
-func Persons(src *source.Source, at result.Cell) (*source.CellPersons, error) {
-	x, err := newPlan(src)
-	if err != nil {
-		return nil, err
-	}
-	sets, err := x.findCohorts()
-	if err != nil {
-		return nil, err
-	}
-	columns := x.Query.Retention.Columns()
-	if at.Cohort < 0 || at.Cohort >= x.periods.Len() || at.Column < -1 || at.Column >= len(columns) {
-		return nil, result.Errorf(result.ErrCell, "the retention has %d cohorts and %d columns, both counted from 0",
-			x.periods.Len(), len(columns))
-	}
-	cohort := slices.Clone(sets.Started[at.Cohort])
-	if at.Column >= 0 {
-		column := columns[at.Column]
-		if x.Query.Retention.Rolling {
-			column.To = x.Query.Retention.Periods - 1
-		}
-		cohort.And(x.cameBack(sets, at.Cohort, column.From, column.To))
-	}
-	found := x.CellPersons(at)
-	for _, person := range cohort.AppendOrdinals(nil) {
-		found.Add(person)
-	}
-	return found, nil
-}
 
 // Result is the result of a retention.
 type Result struct {
@@ -65,7 +36,7 @@ type Previous struct {
 // RetentionNumbers is the retention of one time range.
 type RetentionNumbers struct {
 	Every string `json:"every"`
-	// Average is the share of people who came back in each column, over all cohorts in which the column is over. nil
+	// Average is the share of persons who came back in each column, over all cohorts in which the column is over. nil
 	// for none.
 	Average []*float64 `json:"average"`
 	// Columns are the periods of each column, such as "1" and "14-30", if the query lists them.
@@ -83,7 +54,7 @@ type Group struct {
 	Cohorts []Cohort `json:"cohorts"`
 }
 
-// Cohort is the people who started in the period that begins at T. Retained[k] is how many of them came
+// Cohort is the persons who started in the period that begins at T. Retained[k] is how many of them came
 // back k periods later, or in the k-th listed column; periods that have not begun are missing.
 type Cohort struct {
 	T        string `json:"t"`
@@ -296,7 +267,7 @@ func (x *plan) Compare(a, earlier *Result, times result.TimeRange) {
 	}
 }
 
-// averageRetention returns the share of people who came back in each column. It leaves out what is in progress.
+// averageRetention returns the share of persons who came back in each column. It leaves out what is in progress.
 func (x *plan) averageRetention(all []Cohort) []*float64 {
 	columns := x.Query.Retention.Columns()
 	size := make([]int, len(columns))
@@ -518,3 +489,34 @@ func (x *plan) after(sets *partial, cohort, k int) index.Bits {
 	}
 	return sets.Returned[cohort+k]
 }
+
+// Persons finds the persons behind one number of a retention.
+func Persons(src *source.Source, at result.Cell) (*source.CellPersons, error) {
+	x, err := newPlan(src)
+	if err != nil {
+		return nil, err
+	}
+	sets, err := x.findCohorts()
+	if err != nil {
+		return nil, err
+	}
+	columns := x.Query.Retention.Columns()
+	if at.Cohort < 0 || at.Cohort >= x.periods.Len() || at.Column < -1 || at.Column >= len(columns) {
+		return nil, result.Errorf(result.ErrCell, "the retention has %d cohorts and %d columns, both counted from 0",
+			x.periods.Len(), len(columns))
+	}
+	cohort := slices.Clone(sets.Started[at.Cohort])
+	if at.Column >= 0 {
+		column := columns[at.Column]
+		if x.Query.Retention.Rolling {
+			column.To = x.Query.Retention.Periods - 1
+		}
+		cohort.And(x.cameBack(sets, at.Cohort, column.From, column.To))
+	}
+	found := x.CellPersons(at)
+	for _, person := range cohort.AppendOrdinals(nil) {
+		found.Add(person)
+	}
+	return found, nil
+}
+

@@ -38,7 +38,7 @@ func (x *plan) hideRetention(a *RetentionNumbers) {
 	}
 }
 
-// hideCohorts hides numbers of cohorts of the same period, which together are all people of it.
+// hideCohorts hides numbers of cohorts of the same period, which together are all persons of it.
 func (x *plan) hideCohorts(cohorts []*Cohort) {
 	var sizes []*result.Figure
 	columns := 0

@@ -25,7 +25,7 @@ type Group struct {
 	Days  []Day `json:"days"`
 }
 
-// Day is how many people did it in exactly so many periods.
+// Day is how many persons did it in exactly so many periods.
 type Day struct {
 	Periods int `json:"periods"`
 	Users   int `json:"users"`

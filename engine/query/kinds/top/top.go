@@ -23,7 +23,7 @@ type Result struct {
 	Values []Value `json:"values"`
 }
 
-// Value is one value, with the number of events and people that have it.
+// Value is one value, with the number of events and persons that have it.
 type Value struct {
 	Value any  `json:"value"`
 	Other bool `json:"other,omitempty"`
@@ -152,7 +152,7 @@ func (x *plan) topOfCandidates(m measure.Measurement, sketch *scan.Sketch) ([]Va
 	return x.topOfMany(candidates(needed))
 }
 
-// topOfMany counts the events of all values, and then the people of the most frequent ones.
+// topOfMany counts the events of all values, and then the persons of the most frequent ones.
 func (x *plan) topOfMany(m measure.Measurement) ([]Value, error) {
 	values, more, err := x.mostFrequent(m, aggregate.Count)
 	if err != nil {
