@@ -46,6 +46,7 @@ func TestFlagsFollowTheirRules(t *testing.T) {
 		{`{"rules":[{"where":"age >= 18 and not (country starts with \"x\")"}]}`, `{"age":18,"country":"de"}`, "on TARGETING_MATCH"},
 		{`{"rules":[{"where":"email ends with \"@ACME.com\" ignoring case"}]}`, `{"email":"bob@acme.com"}`, "on TARGETING_MATCH"},
 		{`{"rules":[{"where":"zip = 10115"}]}`, `{"zip":"10115"}`, "on TARGETING_MATCH"},
+		{`{"rules":[{"where":"user.address exists"}]}`, `{"targetingKey":"ann"}`, "on TARGETING_MATCH"},
 		{`{"rules":[{"where":"plan missing"}]}`, `{"targetingKey":"bob"}`, "on TARGETING_MATCH"},
 		{`{"rules":[{"percent":0}]}`, `{"targetingKey":"ann"}`, "off TARGETING_MATCH"},
 		{`{"rules":[{"from":"2026-05-03T00:00:00Z"}]}`, `{}`, "off STATIC"},

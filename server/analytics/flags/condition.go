@@ -78,6 +78,9 @@ func (c *condition) compile(e parser.Expr) (predicate, error) {
 		return nil, err
 	}
 	c.attributes = append(c.attributes, path)
+	if test.Object { // an object is stored as its members
+		c.attributes = append(c.attributes, path+".")
+	}
 	keys := strings.Split(path, ".")
 	return func(attributes map[string]any) bool {
 		var found any = attributes

@@ -29,6 +29,7 @@ type Persons interface {
 	// KnowsID reports whether an ID is known as a userId, and whether as an anonymousId.
 	KnowsID(id string) (asUser, asAnonymous bool)
 	// FindPerson returns what is stored about the person with these IDs, one of which may be "": the traits at some paths.
+	// A path that ends with a dot stands for all below it.
 	FindPerson(userID, anonymousID string, paths []string) (Person, bool)
 	// Assign stores the variants of experiments that a person does not have yet. It returns the error of a node that does
 	// not lead if this one doesn't.

@@ -28,7 +28,14 @@ func (p storedPersons) FindPerson(userID, anonymousID string, paths []string) (P
 	if !isKnown {
 		return Person{}, false
 	}
-	return Person{Number: number, FirstID: string(firstID), Traits: p.Store.DB.TraitsAt(number, paths)}, true
+	traits := p.Store.DB.TraitsAt(number, paths)
+	for _, path := range paths {
+		if strings.HasSuffix(path, ".") {
+			isOutside := func(trait event.Leaf) bool { return !strings.HasPrefix(trait.Path, path) }
+			traits = append(traits, slices.DeleteFunc(slices.Clone(p.Store.DB.Persons().Traits(number)), isOutside)...)
+		}
+	}
+	return Person{Number: number, FirstID: string(firstID), Traits: traits}, true
 }
 
 // Assign implements Persons.
