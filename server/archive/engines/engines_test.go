@@ -298,15 +298,17 @@ func TestIntegration_AllEnginesReadTimesAndURLsInTexts(t *testing.T) {
 			}
 			s := start(t, d)
 			p := newProject(t, d, june)
-			p.send(1, "view", `"userId":"ada","properties":{"url":"/sale/50%off","at":"2026-05-01T23:00:00.123456Z"}`)
-			p.send(1, "view", `"userId":"ada","properties":{"url":"/caf%C3%A9?q=50%","at":"2026-05-01 23:30"}`)
-			p.send(1, "view", `"userId":"ada","properties":{"url":"/100%","at":"2026-05-02"}`)
+			p.send(1, "view", `"userId":"ada","properties":{"url":"/sale/50%off","v":"v1.1.0","at":"2026-05-01T23:00:00.123456Z"}`)
+			p.send(1, "view", `"userId":"ada","properties":{"url":"/caf%C3%A9?q=50%","v":"2.0.0-beta.1","at":"2026-05-01 23:30"}`)
+			p.send(1, "view", `"userId":"ada","properties":{"url":"/100%","v":"2.0+7","at":"2026-05-02"}`)
 			p.archive()
 			backdate(t, p.Files.String())
 			p.askArchive(s,
 				"trend count of view by path(url) last 60d",
 				"trend count of view by day(properties.at) last 60d",
 				`trend count of view where properties.at > "2026-05-01T23:00:00.123400Z" last 60d`,
+				`trend count of view where v >= "2.0.0" by v last 60d`,
+				`trend count of view where v < "2.0.0" by v last 60d`,
 			)
 		})
 	}
