@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-json-experiment/json"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/stretchr/testify/require"
 
@@ -353,7 +354,8 @@ func TestARecordKeepsItsHistoryWithinItsBound(t *testing.T) {
 		_, breaks, err := r.Put("e", fmt.Appendf(nil, `{"title": "%d%s"}`, i, strings.Repeat("x", 4000)), Backward, at)
 		require.NoError(t, err)
 		require.Empty(t, breaks)
-		value, err := r.Append(nil)
+		r.Trim()
+		value, err := json.Marshal(r)
 		require.NoError(t, err)
 		require.Less(t, len(value), 256<<10)
 		r, err = ReadRecord(value)
