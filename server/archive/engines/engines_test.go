@@ -170,8 +170,9 @@ func number(name string, otherwise int) int {
 func TestMain(m *testing.M) {
 	cache, err := os.UserCacheDir()
 	dir := cmp.Or(os.Getenv("SPOOR_ENGINES_DIR"), filepath.Join(cache, "spoor-engines"))
-	if _, missing := os.Stat(dir); err == nil && missing == nil && os.Getenv("PYTHONPATH") == "" {
-		_ = os.Setenv("PYTHONPATH", dir)
+	if _, missing := os.Stat(dir); err == nil && missing == nil {
+		path := append(filepath.SplitList(os.Getenv("PYTHONPATH")), dir)
+		_ = os.Setenv("PYTHONPATH", strings.Join(path, string(filepath.ListSeparator)))
 	}
 	os.Exit(m.Run())
 }
