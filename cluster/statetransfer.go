@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/hashicorp/raft"
 
 	"spoor/internal/vfs"
@@ -139,9 +140,10 @@ func (n *Node) offerSnapshot(term uint64, send func() error) error {
 	release := n.HoldLog()
 	err := send()
 	began := time.Now()
-	for pause := firstOfferPause; isInstalling(err) && time.Since(began) < maxOfferTime; pause = min(2*pause, maxOfferPause) {
+	pauses := backoff.ExponentialBackOff{InitialInterval: firstOfferPause, MaxInterval: maxOfferPause, Multiplier: 2}
+	for isInstalling(err) && time.Since(began) < maxOfferTime {
 		select {
-		case <-time.After(pause):
+		case <-time.After(pauses.NextBackOff()):
 		case <-n.ctx.Done():
 		}
 		if n.ctx.Err() != nil || !n.leadsIn(term) {

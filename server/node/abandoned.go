@@ -10,6 +10,7 @@ import (
 
 	"spoor/cluster"
 	"spoor/engine/objstore"
+	"spoor/server/core/tasks"
 )
 
 const (
@@ -64,22 +65,17 @@ func (n *Node) removeAbandoned(ctx context.Context) {
 	hasLeft := func(id string) bool { // only the leader is sure to know the members
 		return n.store.Leads() && !slices.ContainsFunc(n.raft.Status().Nodes, func(m cluster.Member) bool { return m.ID == id })
 	}
-	tick := time.NewTicker(claimEvery)
-	defer tick.Stop()
-	for swept := time.Now(); ctx.Err() == nil; {
+	swept := time.Now()
+	sweep := func(ctx context.Context) error {
 		err := janitor.Claim(ctx, n.db.ObjectPrefix())
-		if time.Since(swept) >= within/24 {
-			swept = time.Now()
-			if err == nil && n.raft.Peers() != nil {
-				err = janitor.Sweep(ctx, swept, hasLeft)
-			}
-			if err != nil && ctx.Err() == nil {
-				n.log.Warn("cannot look for segments of removed nodes in object storage; trying again", "error", err)
-			}
+		if time.Since(swept) < within/24 {
+			return nil // a claim lasts for hours, so a failure matters only now and then
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
+		swept = time.Now()
+		if err == nil && n.raft.Peers() != nil {
+			err = janitor.Sweep(ctx, swept, hasLeft)
 		}
+		return err
 	}
+	tasks.Repeat(ctx, n.log, tasks.Job{Name: "look for segments of removed nodes in object storage", Every: claimEvery, Run: sweep})
 }

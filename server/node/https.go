@@ -18,6 +18,7 @@ import (
 	"spoor/server/core/auth"
 	"spoor/server/core/health"
 	"spoor/server/core/https"
+	"spoor/server/core/tasks"
 )
 
 // HTTPSConfig configures the certificate of the HTTP server. Without one, the server speaks plain HTTP.
@@ -194,9 +195,7 @@ const certificateInterval = 10 * time.Second
 // watchCertificates loads certificates that were replaced, and warns before they expire.
 func (n *Node) watchCertificates(ctx context.Context) {
 	told := map[string]string{}
-	ticker := time.NewTicker(certificateInterval)
-	defer ticker.Stop()
-	for {
+	check := func(context.Context) error {
 		for use, certificate := range n.certificates {
 			if _, problem := certificate(); problem != nil {
 				continue // it is logged where it happens
@@ -207,10 +206,7 @@ func (n *Node) watchCertificates(ctx context.Context) {
 			}
 			told[use] = check.Message
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+		return nil
 	}
+	tasks.Repeat(ctx, n.log, tasks.Job{Name: "check the certificates", Every: certificateInterval, Run: check})
 }

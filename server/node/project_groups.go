@@ -19,6 +19,7 @@ import (
 	"spoor/cluster/membership"
 	"spoor/cluster/transport"
 	"spoor/server/core/docstore"
+	"spoor/server/core/tasks"
 )
 
 // In a cluster, each project is a Raft group of the same nodes, on the port of the default one. The log of the default project says which
@@ -72,18 +73,12 @@ func (n *Node) groupOptions(raft *cluster.Config, formats transport.Formats) (op
 
 // keepGroup keeps the members of a project the same as those of the default project, until ctx ends.
 func (n *Node) keepGroup(ctx context.Context) {
-	ticker := time.NewTicker(groupsEvery)
-	defer ticker.Stop()
-	for {
-		if err := n.followParent(ctx); err != nil && ctx.Err() == nil {
+	tasks.Repeat(ctx, n.log, tasks.Job{Name: "follow the default project", Every: groupsEvery, Run: func(ctx context.Context) error {
+		if err := n.followParent(ctx); err != nil && ctx.Err() == nil { // usual while a cluster starts
 			n.log.Debug("cannot follow the default project yet; trying again", "error", err)
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+		return nil
+	}})
 }
 
 func (n *Node) followParent(ctx context.Context) error {
@@ -184,16 +179,10 @@ func (p *projects) follow(ctx context.Context) {
 		return // ctx has ended
 	}
 	p.setAsideDeleted()
-	ticker := time.NewTicker(groupsEvery)
-	defer ticker.Stop()
-	for {
+	tasks.Repeat(ctx, p.node.log, tasks.Job{Name: "start and stop projects", Every: groupsEvery, Run: func(ctx context.Context) error {
 		p.adapt(ctx)
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+		return nil
+	}})
 }
 
 // setAsideDeleted renames the directories of projects that were deleted while this node was down. Otherwise, a new project with the same

@@ -19,6 +19,7 @@ import (
 
 	"spoor/engine/audit"
 	"spoor/server/core/docstore"
+	"spoor/server/core/tasks"
 )
 
 // Store holds the audit log on all nodes.
@@ -229,11 +230,9 @@ func (l *Log) Run(ctx context.Context) {
 	defer stopCopying()
 	var forwarding sync.WaitGroup
 	forwarding.Go(func() { l.forward(copying) })
-	tick := time.NewTicker(flushEvery)
-	defer tick.Stop()
 	windowEnds, failed := time.Now().Add(window), 0
 	nextExpiry := time.Now()
-	for ctx.Err() == nil {
+	write := func(ctx context.Context) error {
 		if time.Now().After(windowEnds) && l.Waiting() < maxPending { // otherwise, they are counted on
 			l.endWindow()
 			windowEnds = time.Now().Add(window)
@@ -243,20 +242,18 @@ func (l *Log) Run(ctx context.Context) {
 		if err == nil {
 			failed = 0
 		}
-		if failed == warnAfter && ctx.Err() == nil {
-			l.opts.Log.Warn("cannot write to the audit log; trying again", "waiting", l.Waiting(), "error", err)
+		if failed >= warnAfter {
+			return err
 		}
 		if err == nil && l.opts.Leads() == nil && time.Now().After(nextExpiry) {
 			nextExpiry = time.Now().Add(expireEvery)
-			if err := l.expire(ctx); err != nil && ctx.Err() == nil {
-				l.opts.Log.Warn("cannot delete old records of the audit log; trying again", "error", err)
+			if err := l.expire(ctx); err != nil {
+				return fmt.Errorf("delete old records: %w", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		return nil
 	}
+	tasks.Repeat(ctx, l.opts.Log, tasks.Job{Name: "write to the audit log", Every: flushEvery, Run: write})
 	l.endWindow()
 	l.mu.Lock()
 	l.pending = append(l.pending, l.system("server.stop"))

@@ -169,7 +169,7 @@ func TestWaitsGrowAndEndWithAnError(t *testing.T) {
 	require.LessOrEqual(t, k.now.Sub(begin), 2*time.Minute)
 	require.Greater(t, len(k.waits), 5)
 	for i, d := range k.waits {
-		require.LessOrEqual(t, d, min(firstWait<<i, maxWait)+firstWait/2)
+		require.LessOrEqual(t, d, min(firstWait<<i, maxWait)*3/2)
 	}
 }
 

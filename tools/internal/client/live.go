@@ -40,7 +40,7 @@ func (c *Client) Live(ctx context.Context, f LiveFilter, on Listener) error {
 		args.Set("where", f.Where)
 	}
 	s := liveStream{path: strings.TrimSuffix("/api/live/events?"+args.Encode(), "?"), on: on}
-	pause := time.Duration(0)
+	pauses := newPauses(maxLivePause)
 	isLost := false
 	for {
 		before := s.lastID
@@ -54,15 +54,14 @@ func (c *Client) Live(ctx context.Context, f LiveFilter, on Listener) error {
 			return err
 		}
 		if s.lastID != before {
-			pause = 0
+			pauses.Reset()
 			isLost = false
 		}
 		if err != nil && !isLost {
 			on.Lost(err)
 			isLost = true
 		}
-		pause = min(2*pause+200*time.Millisecond, maxLivePause)
-		if c.policy.wait(ctx, pause) != nil {
+		if c.policy.wait(ctx, pauses.NextBackOff()) != nil {
 			return nil
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
+
 	"spoor/internal/sockets"
 )
 
@@ -73,13 +75,13 @@ type policy struct {
 	retryFor time.Duration
 	wait     func(context.Context, time.Duration) error
 	now      func() time.Time
-	random   func() float64
 }
 
 // tries counts the attempts of a request.
 type tries struct {
 	policy *policy
 	until  time.Time
+	pauses backoff.ExponentialBackOff
 	n      int // attempts so far
 }
 
@@ -88,16 +90,20 @@ func (p *policy) begin(m message) tries {
 	if m.asking {
 		patience = min(patience, maxPatience)
 	}
-	return tries{policy: p, until: p.now().Add(patience), n: 1}
+	return tries{policy: p, until: p.now().Add(patience), pauses: newPauses(maxWait), n: 1}
+}
+
+// newPauses returns pauses that double up to about longest, each within 50% of its mean.
+func newPauses(longest time.Duration) backoff.ExponentialBackOff {
+	return backoff.ExponentialBackOff{InitialInterval: firstWait, MaxInterval: longest, Multiplier: 2, RandomizationFactor: 0.5}
 }
 
 // next waits before the next attempt: as long as the server asked for, or else with exponential
-// backoff and full jitter.
+// backoff and jitter.
 func (t *tries) next(ctx context.Context, asked time.Duration) error {
 	d := min(asked, maxRetryAfter)
 	if d == 0 {
-		ceiling := min(firstWait<<min(t.n-1, 20), maxWait)
-		d = firstWait/2 + time.Duration(t.policy.random()*float64(ceiling))
+		d = t.pauses.NextBackOff()
 	}
 	if t.policy.now().Add(d).After(t.until) {
 		return errGiveUp
