@@ -31,6 +31,8 @@ type adminConsole struct {
 	Stdout, Stderr io.Writer
 	Server         string // its URL
 	Connect        func() (*client.Client, error)
+
+	read client.Versions // so that a command never overwrites a change that it has not seen
 }
 
 // confirm shows what a command would do, and asks whether to go on. It writes to Stderr, so that the output
@@ -131,7 +133,10 @@ func (c *adminConsole) call(ctx context.Context, method, path string, args url.V
 		return nil, err
 	}
 	defer server.Close()
-	answer, err := server.Call(ctx, method, path, args, body)
+	if c.read == nil {
+		c.read = client.Versions{}
+	}
+	answer, err := server.CallWith(ctx, c.read, method, path, args, body)
 	if err == nil && value != nil {
 		err = json.Unmarshal(answer, value)
 	}

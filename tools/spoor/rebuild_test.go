@@ -4,14 +4,18 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"spoor/tools/internal/client"
 )
 
 // ask sends a request with a key and returns status and answer.
@@ -134,6 +138,53 @@ func TestARebuiltStoreIsRuledAsTheOneBefore(t *testing.T) {
 	s = startServe(t, "--data", data, "--archive", raw, "--archive-adopt")
 	s.awaitReady()
 	require.Positive(t, s.awaitRawAs(admin, func(r rawState) bool { return r.Error == "" && r.Events > 0 }).Events)
+	s.end()
+}
+
+func TestARebuildRestoresOtherProjects(t *testing.T) {
+	place, data := filepath.Join(t.TempDir(), "archive"), t.TempDir()
+	s := startServe(t, "--data", data)
+	s.awaitReady()
+	s.must("", "PUT", "/api/projects/shop", `{"title":"The shop"}`)
+	s.must("", "POST", "/api/events", `{"eventName":"view","userId":"ann"}`)
+	s.must("", "POST", "/p/shop/api/events", `{"eventName":"buy","userId":"bob"}`)
+	s.must("", "PUT", "/p/shop/api/flags/sale", `{"rules":[{"percent":50}]}`)
+	s.must("", "PUT", "/p/shop/api/channels/team", `{"type":"slack","url":"https://slack.example/hush"}`)
+	s.end()
+	s = startServe(t, "--data", data, "--archive", place)
+	s.awaitReady()
+	for _, project := range []*serving{s, {t: t, url: s.url + "/p/shop"}} {
+		require.Eventually(t, func() bool { status, _ := project.ask("", "GET", "/api/raw", ""); return status == 200 }, time.Minute, 10*time.Millisecond)
+		project.awaitRaw(func(r rawState) bool { return r.Events == 1 })
+	}
+	s.end()
+
+	s = startServe(t, "--data", t.TempDir())
+	s.awaitReady()
+	var out bytes.Buffer
+	env := &environment{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" }}
+	require.Zero(t, run(t.Context(), env, []string{"--server", s.url, "replay", place, "--rebuild"}), out.String())
+	require.Contains(t, out.String(), "in the project shop, channel team: delivers nothing until you enter its URL")
+	require.Contains(t, s.must("", "GET", "/api/projects", ""), "The shop")
+	require.Contains(t, s.must("", "POST", "/p/shop/api/query", "users of any last 1d"), `"bob"`)
+	require.NotContains(t, s.must("", "POST", "/api/query", "users of any last 1d"), `"bob"`)
+	require.Contains(t, s.must("", "GET", "/p/shop/api/flags/sale", ""), `"percent":50`)
+	s.end()
+}
+
+func TestACommandDoesNotOverwriteAChangeThatItHasNotSeen(t *testing.T) {
+	s := startServe(t, "--data", t.TempDir())
+	s.awaitReady()
+	const alert = `{"title":"%s","query":"trend count of any last 15m","condition":{"type":"above","value":9}}`
+	c := &adminConsole{Connect: func() (*client.Client, error) { return client.New(client.Options{Server: s.url}) }}
+	for _, code := range []string{"name_taken", "changed"} {
+		_, _, _ = c.alert(t.Context(), "a") // the first time, there is none
+		s.must("", "PUT", "/api/alerts/a", fmt.Sprintf(alert, code))
+		_, err := c.call(t.Context(), "PUT", "/api/alerts/a", nil, fmt.Appendf(nil, alert, "stale"), nil)
+		var refused *client.Error
+		require.ErrorAs(t, err, &refused)
+		require.Equal(t, code, refused.Code)
+	}
 	s.end()
 }
 

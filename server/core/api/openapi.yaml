@@ -3774,6 +3774,7 @@ components:
         event: {type: string}
         mode: {$ref: "#/components/schemas/Mode"}
         version: {type: integer, minimum: 1}
+        index: {type: integer, minimum: 0, description: "Log index of the last change, for If-Match."}
         at: {type: string, format: date-time}
         violations: {type: integer, minimum: 0, description: Events since this server started.}
         schema: {$ref: "#/components/schemas/EventSchema"}

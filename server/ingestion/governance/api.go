@@ -47,6 +47,7 @@ type schemaEntry struct {
 	Event      string           `json:"event"`
 	Mode       schema.Mode      `json:"mode"`
 	Version    int              `json:"version"`
+	Index      uint64           `json:"index"` // log index of its last change, for If-Match
 	At         *time.Time       `json:"at,omitempty"`
 	Violations uint64           `json:"violations"` // events since this server was started
 	Schema     jsontext.Value   `json:"schema,omitempty"`
@@ -55,7 +56,7 @@ type schemaEntry struct {
 }
 
 func (p *Pipeline) entry(name string, r *schema.Record) schemaEntry {
-	e := schemaEntry{Event: name, Mode: r.Mode}
+	e := schemaEntry{Event: name, Mode: r.Mode, Index: p.schemas.Version(name)}
 	if v := r.Last(); v != nil {
 		e.Version, e.At = v.Version, &v.At
 	}

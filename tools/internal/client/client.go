@@ -94,7 +94,7 @@ func New(o Options) (*Client, error) {
 				DisableCompression:  true,
 			},
 		},
-		policy: policy{retryFor: o.RetryFor, wait: o.Wait, now: o.Now, random: rand.Float64},
+		policy: policy{retryFor: o.RetryFor, wait: o.Wait, now: o.Now},
 	}, nil
 }
 
@@ -113,13 +113,15 @@ type message struct {
 	contentType  string
 	encoding     string // Content-Encoding; empty for none
 	body         []byte
-	asking       bool // whether a user waits for the response; see again
+	version      *string // the ETag that the object must have; "" if it must not exist; nil for any
+	asking       bool    // whether a user waits for the response; see again
 }
 
 // reply is a final response.
 type reply struct {
 	status int
 	body   []byte
+	etag   string
 }
 
 // send sends the message until it gets a final response or the retry policy gives up.
@@ -162,6 +164,13 @@ func (c *Client) once(ctx context.Context, m message) (answer reply, after time.
 	if m.contentType != "" {
 		req.Header.Set("Content-Type", m.contentType)
 	}
+	switch {
+	case m.version == nil:
+	case *m.version == "":
+		req.Header.Set("If-None-Match", "*")
+	default:
+		req.Header.Set("If-Match", *m.version)
+	}
 	if m.encoding != "" {
 		req.Header.Set("Content-Encoding", m.encoding)
 	}
@@ -184,7 +193,7 @@ func (c *Client) once(ctx context.Context, m message) (answer reply, after time.
 	if len(body) > maxAnswerBytes {
 		return reply{}, 0, fmt.Errorf("the response is larger than %d bytes", maxAnswerBytes)
 	}
-	return reply{resp.StatusCode, body}, retryAfter(resp.Header.Get("Retry-After"), c.policy.now()), nil
+	return reply{resp.StatusCode, body, resp.Header.Get("ETag")}, retryAfter(resp.Header.Get("Retry-After"), c.policy.now()), nil
 }
 
 // Error is an error response of the server.

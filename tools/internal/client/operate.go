@@ -137,7 +137,7 @@ func (c *Client) openWith(ctx context.Context, method, path string, header http.
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: read response: %w", method, path, err)
 	}
-	return nil, errorOf(reply{resp.StatusCode, text})
+	return nil, errorOf(reply{status: resp.StatusCode, body: text})
 }
 
 // Download returns the body of a GET response, which may be large. The caller closes it.

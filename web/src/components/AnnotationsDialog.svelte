@@ -1,7 +1,7 @@
 <script lang="ts">
   import { onMount } from 'svelte'
   import { annotations, loadAnnotations, toggleAnnotations } from '../lib/annotations.svelte'
-  import { encode, send, type Annotation } from '../lib/api'
+  import { encode, send, store, type Annotation } from '../lib/api'
   import { dateTime } from '../lib/format'
   import { canEdit } from '../lib/state.svelte'
   import ErrorMessage from './ErrorMessage.svelte'
@@ -9,7 +9,7 @@
   // Lists, adds, changes and deletes annotations.
   let dialog: HTMLDialogElement
   let error: Error | undefined = $state.raw()
-  let edited = $state('') // its ID; '' for a new one
+  let edited = $state.raw<Annotation>() // undefined for a new one
   let text = $state('')
   let at = $state('')
 
@@ -19,7 +19,7 @@
     return local.toISOString().slice(0, 16)
   }
   function reset() {
-    edited = ''
+    edited = undefined
     text = ''
     at = inputTime(new Date())
   }
@@ -44,12 +44,12 @@
     const annotation = { text: text.trim(), at: new Date(at).toISOString() }
     void run(() =>
       edited
-        ? send('PUT', 'api/annotations/' + encode(edited), annotation)
+        ? store('api/annotations/' + encode(edited.id), annotation, edited)
         : send('POST', 'api/annotations', annotation),
     )
   }
   function edit(annotation: Annotation) {
-    edited = annotation.id
+    edited = annotation
     text = annotation.text
     at = inputTime(new Date(annotation.at))
   }

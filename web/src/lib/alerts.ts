@@ -1,3 +1,4 @@
+import type { Stored } from './api'
 import { parse } from '../query/parse'
 import { print } from '../query/print'
 import { eventText } from '../query/tokenizer'
@@ -31,7 +32,7 @@ export interface AlertSettings {
 
 export type AlertState = 'ok' | 'pending' | 'firing' | 'unknown'
 
-export interface Alert extends AlertSettings {
+export interface Alert extends AlertSettings, Stored {
   name: string
   state: AlertState
   value: number | null

@@ -102,9 +102,18 @@ export async function sendBytes<T>(method: Method, path: string, body: Blob, sig
   return (await (await request(method, path, { body, signal })).json()) as T
 }
 
-// saveDashboard fails with status 412 if somebody else has changed the dashboard since it was loaded.
+// Stored is an object on the server. Its index changes with each version.
+export interface Stored {
+  index?: number
+}
+
+// store replaces the version `loaded` of an object, or creates the object if that is undefined. It fails with status
+// 412 if somebody else has changed or created it meanwhile.
+export const store = <T>(path: string, body: unknown, loaded: Stored | undefined): Promise<T> =>
+  send('PUT', path, body, { ifMatch: loaded?.index, ifNew: !loaded })
+
 export const saveDashboard = ({ name, index, ...dashboard }: Dashboard): Promise<Dashboard> =>
-  send('PUT', 'api/boards/' + encode(name), dashboard, { ifMatch: index })
+  store('api/boards/' + encode(name), dashboard, index ? { index } : undefined)
 
 // One query uses all CPUs of the server, so more at a time would not finish sooner. The rest waits in
 // the browser, where leaving the page cancels it at no cost.
@@ -521,7 +530,7 @@ export interface Comment {
 }
 
 // A metric is a query with a name, whose values move as events arrive.
-export interface Metric {
+export interface Metric extends Stored {
   name: string
   title?: string
   query: string
@@ -537,7 +546,7 @@ export interface MetricWindow {
   values: { key?: unknown[]; other?: boolean; value: number | null }[]
 }
 
-export interface Annotation {
+export interface Annotation extends Stored {
   id: string
   at: string
   text: string

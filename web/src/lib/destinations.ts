@@ -1,3 +1,5 @@
+import type { Stored } from './api'
+
 // Destinations as the API has them.
 
 // The events that tell a destination who enters and leaves its cohorts.
@@ -6,7 +8,7 @@ export const cohortEvents = ['cohort_entered', 'cohort_left']
 // The event that tells a destination of a session that has ended.
 export const sessionEvent = 'session_ended'
 
-export interface Destination {
+export interface Destination extends Stored {
   name: string
   title: string
   type: 'webhook' | 'segment' | 'kafka'

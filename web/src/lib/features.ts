@@ -1,9 +1,9 @@
 import { eventText } from '../query/tokenizer'
-import { encode, get, send } from './api'
+import { encode, get, send, store, type Stored } from './api'
 import { none, number } from './format'
 
 // Feature is a value that describes each user.
-export interface Feature {
+export interface Feature extends Stored {
   name: string
   definition: string
   description?: string
@@ -21,8 +21,8 @@ export interface FeaturePreview {
 export const loadFeatures = async (signal?: AbortSignal): Promise<Feature[]> =>
   (await get<{ features: Feature[] }>('api/features', signal)).features
 
-export const saveFeature = ({ name, definition, description }: Feature): Promise<Feature> =>
-  send('PUT', 'api/features/' + encode(name), { definition, description: description ?? '' })
+export const saveFeature = ({ name, definition, description }: Feature, loaded?: Stored): Promise<Feature> =>
+  store('api/features/' + encode(name), { definition, description: description ?? '' }, loaded)
 
 export const previewFeature = (definition: string, signal: AbortSignal): Promise<FeaturePreview> =>
   send('POST', 'api/features/draft/preview', { definition }, { signal })

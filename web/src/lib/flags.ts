@@ -2,7 +2,7 @@ import { emptyQuery, goalOf, oneEvent, type Query } from '../query/model'
 import { parse } from '../query/parse'
 import { print } from '../query/print'
 import { quote } from '../query/tokenizer'
-import { encode, get, send, type ExperimentResult, type Variant } from './api'
+import { encode, get, store, type ExperimentResult, type Variant } from './api'
 import { change, number, percent, t } from './format'
 
 // Feature flags as the API has them.
@@ -72,9 +72,9 @@ export const loadFlags = async (signal?: AbortSignal): Promise<Flag[]> =>
   (await get<{ flags: Flag[] }>('api/flags', signal)).flags
 export const loadFlag = (name: string, signal?: AbortSignal): Promise<Flag> => get('api/flags/' + encode(name), signal)
 
-// saveFlag fails with status 412 if somebody else has changed the flag since it was loaded.
+// saveFlag fails with status 412 if somebody else has changed or created the flag meanwhile.
 export const saveFlag = (name: string, settings: FlagSettings, index?: number): Promise<Flag> =>
-  send('PUT', 'api/flags/' + encode(name), settings, { ifMatch: index })
+  store('api/flags/' + encode(name), settings, index ? { index } : undefined)
 
 // settingsOf returns what a client sends, without what the server adds.
 export const settingsOf = ({

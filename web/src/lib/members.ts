@@ -1,9 +1,10 @@
+import type { Stored } from './api'
 import { t } from './format'
 import { hashFor } from './router.svelte'
 
 export type MemberRole = string // owner, admin, analyst, viewer, or the name of a custom role
 
-export interface CustomRole {
+export interface CustomRole extends Stored {
   name: string
   hidden: string[] // paths of properties
   min_persons?: number // hides numbers about fewer

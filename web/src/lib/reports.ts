@@ -1,3 +1,4 @@
+import type { Stored } from './api'
 import { count, dateTime, locale, t } from './format'
 
 // Reports as the API has them, and how the dashboard describes them.
@@ -21,7 +22,7 @@ export interface ReportSettings {
   language?: string
 }
 
-export interface Report extends ReportSettings {
+export interface Report extends ReportSettings, Stored {
   name: string
   next?: string
   sent?: string

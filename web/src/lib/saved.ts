@@ -1,6 +1,6 @@
-import { ApiError, encode, get, send } from './api'
+import { ApiError, encode, get, send, store, type Stored } from './api'
 
-export interface SavedQuery {
+export interface SavedQuery extends Stored {
   name: string
   kind: string
   query: string
@@ -21,11 +21,11 @@ export const deleteSaved = (name: string): Promise<unknown> => send('DELETE', 'a
 
 type Change = Pick<SavedQuery, 'name' | 'query' | 'description' | 'folder'>
 
-// saveQuery replaces a query with the same name, which moves to its history.
-export const saveQuery = ({ name, ...change }: Change): Promise<SavedQuery> =>
-  send('PUT', 'api/queries/' + encode(name), change)
+// saveQuery replaces a query with the same name, which moves to its history: the version `loaded`, or else any.
+export const saveQuery = ({ name, ...change }: Change, loaded: Stored = {}): Promise<SavedQuery> =>
+  store('api/queries/' + encode(name), change, loaded)
 
 // saveNewQuery fails if a query has this name, see isNameTaken.
 export const saveNewQuery = ({ name, ...change }: Change): Promise<SavedQuery> =>
-  send('PUT', 'api/queries/' + encode(name), change, { ifNew: true })
+  store('api/queries/' + encode(name), change, undefined)
 export const isNameTaken = (error: unknown): boolean => error instanceof ApiError && error.details.code === 'name_taken'

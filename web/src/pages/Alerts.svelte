@@ -7,7 +7,7 @@
   import Menu from '../components/Menu.svelte'
   import ReportList from '../components/reports/ReportList.svelte'
   import { changeText, describeCondition, type Alert, type AlertSettings, type Channel } from '../lib/alerts'
-  import { encode, get, send } from '../lib/api'
+  import { encode, get, send, store } from '../lib/api'
   import { count, groupName, number, relativeTime } from '../lib/format'
   import { Loader } from '../lib/loader.svelte'
   import { hour } from '../lib/periods'
@@ -64,7 +64,7 @@
     const settings = settingsOf(alert)
     if (hours) settings.muted_until = new Date(Date.now() + hours * hour).toISOString()
     else delete settings.muted_until
-    return change(hours ? 'Alert muted' : 'Alert unmuted', () => send('PUT', path(alert), settings))
+    return change(hours ? 'Alert muted' : 'Alert unmuted', () => store(path(alert), settings, alert))
   }
   const path = ({ name }: Alert): string => 'api/alerts/' + encode(name)
   const settingsOf = ({ title, query, condition, channels, for: wait, muted_until }: Alert): AlertSettings => ({
@@ -82,7 +82,7 @@
     scrollTo(0, 0) // to the button that undoes it
   }
   async function restore(alert: Alert) {
-    await change('Alert restored', () => send('PUT', path(alert), settingsOf(alert)))
+    await change('Alert restored', () => store(path(alert), settingsOf(alert), undefined))
     deleted = undefined
   }
   const actions = (alert: Alert) => [

@@ -3,7 +3,7 @@
   import ErrorMessage from '../components/ErrorMessage.svelte'
   import FormDialog from '../components/FormDialog.svelte'
   import Menu from '../components/Menu.svelte'
-  import { encode, get, send } from '../lib/api'
+  import { encode, get, send, store } from '../lib/api'
   import type { Destination } from '../lib/destinations'
   import { count, dateTime, duration, number, relativeTime } from '../lib/format'
   import { Loader } from '../lib/loader.svelte'
@@ -44,15 +44,19 @@
   }
   const pause = (d: Destination, paused: boolean) =>
     change(paused ? 'Destination paused' : 'Destination resumed', () =>
-      send('PUT', path(d), {
-        title: d.title,
-        type: d.type,
-        events: d.events,
-        where: d.where,
-        cohorts: d.cohorts,
-        sessions: d.sessions,
-        paused,
-      }),
+      store(
+        path(d),
+        {
+          title: d.title,
+          type: d.type,
+          events: d.events,
+          where: d.where,
+          cohorts: d.cohorts,
+          sessions: d.sessions,
+          paused,
+        },
+        d,
+      ),
     )
   const actions = (d: Destination) => [
     { label: 'Edit', onclick: () => (editing = d) },

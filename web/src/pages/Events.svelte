@@ -3,7 +3,7 @@
   import DataTable from '../components/DataTable.svelte'
   import ErrorMessage from '../components/ErrorMessage.svelte'
   import ResultCard from '../components/ResultCard.svelte'
-  import { encode, get, send, type Catalog } from '../lib/api'
+  import { encode, get, send, store, type Catalog, type Stored } from '../lib/api'
   import { count, dateTime, percent, propertyName, relativeTime } from '../lib/format'
   import { Loader } from '../lib/loader.svelte'
   import { askBeforeLeaving, hashFor, route } from '../lib/router.svelte'
@@ -12,7 +12,7 @@
   import { eventText } from '../query/tokenizer'
 
   type Mode = 'observe' | 'enforce' | 'off'
-  interface Schema {
+  interface Schema extends Stored {
     event: string
     mode: Mode
     version: number
@@ -109,7 +109,7 @@
   async function saveSchema() {
     try {
       review = undefined
-      const saved = await send<Schema>('PUT', `api/schemas/${encode(name)}?mode=${mode}`, parseSchema())
+      const saved = await store<Schema>(`api/schemas/${encode(name)}?mode=${mode}`, parseSchema(), schema.value)
       notify(`Schema saved as version ${saved.version}`)
       error = undefined
       await loadSchema()

@@ -3,7 +3,7 @@
   import ErrorMessage from '../components/ErrorMessage.svelte'
   import MetricCard from '../components/metrics/MetricCard.svelte'
   import MetricForm from '../components/metrics/MetricForm.svelte'
-  import { encode, send, streamMetrics, type Metric } from '../lib/api'
+  import { encode, send, store, streamMetrics, type Metric } from '../lib/api'
   import { hashFor, route, setArgs } from '../lib/router.svelte'
   import { canEdit, editorsOnly, notify } from '../lib/state.svelte'
 
@@ -62,7 +62,7 @@
   }
   async function restore({ name, title, query, lateness }: Metric) {
     try {
-      await send('PUT', 'api/metrics/' + encode(name), { title, query, lateness })
+      await store('api/metrics/' + encode(name), { title, query, lateness }, undefined)
       deleted = undefined
     } catch (e) {
       notify((e as Error).message)

@@ -3,7 +3,7 @@
   import ErrorMessage from '../components/ErrorMessage.svelte'
   import FormDialog from '../components/FormDialog.svelte'
   import Menu from '../components/Menu.svelte'
-  import { encode, get, send } from '../lib/api'
+  import { encode, get, send, store } from '../lib/api'
   import { dateTime, relativeTime, t } from '../lib/format'
   import { Loader } from '../lib/loader.svelte'
   import {
@@ -102,7 +102,8 @@
       .split('\n')
       .map((line) => line.trim())
       .filter(Boolean)
-    await send('PUT', 'api/roles/' + encode(roleName.trim()), { hidden: properties, min_persons: minPersons || 0 })
+    const role = { hidden: properties, min_persons: minPersons || 0 }
+    await store('api/roles/' + encode(roleName.trim()), role, roleDialog?.name ? roleDialog : undefined)
     await load()
   }
   const roleActions = (of: CustomRole) => [

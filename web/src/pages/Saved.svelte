@@ -49,7 +49,7 @@
     const { query, description, folder } = { ...saved.value!, ...change }
     try {
       error = undefined
-      await saveQuery({ name, query, description, folder })
+      await saveQuery({ name, query, description, folder }, saved.value)
       await load()
       notify(message)
     } catch (e) {

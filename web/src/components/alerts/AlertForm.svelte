@@ -13,7 +13,7 @@
     type AlertSettings,
     type Channel,
   } from '../../lib/alerts'
-  import { encode, send } from '../../lib/api'
+  import { encode, send, store } from '../../lib/api'
   import { dateTime, t } from '../../lib/format'
   import { showForm } from '../../lib/forms'
   import { Loader } from '../../lib/loader.svelte'
@@ -89,7 +89,7 @@
     e.preventDefault()
     try {
       const name = alert?.name ?? 'alert-' + Date.now().toString(36)
-      await send('PUT', 'api/alerts/' + encode(name), settings)
+      await store('api/alerts/' + encode(name), settings, alert)
       notify('Alert saved')
       onclose()
     } catch (e) {

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { encode, send } from '../../lib/api'
+  import { encode, send, store } from '../../lib/api'
   import { notify } from '../../lib/state.svelte'
   import ErrorMessage from '../ErrorMessage.svelte'
 
@@ -36,7 +36,7 @@
     }
     busy = true
     try {
-      await send('PUT', path, { type: kind, [field]: value, ...(secret && { secret }) })
+      await store(path, { type: kind, [field]: value, ...(secret && { secret }) }, undefined)
       try {
         await send('POST', path + '/test')
       } catch (e) {

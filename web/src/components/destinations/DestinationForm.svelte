@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { encode, send } from '../../lib/api'
+  import { encode, send, store, type Stored } from '../../lib/api'
   import { cohortEvents, sessionEvent, type Destination } from '../../lib/destinations'
   import { notify } from '../../lib/state.svelte'
   import { cohortNames } from '../../lib/suggestions'
@@ -56,20 +56,25 @@
     }
   }
 
+  // svelte-ignore state_referenced_locally
+  let loaded: Stored | undefined = old
+
   // A new destination is saved only if the test event arrives, so a wrong address does not go unnoticed.
   async function onsubmit(e: SubmitEvent) {
     e.preventDefault()
     busy = true
     const path = 'api/destinations/' + encode(old?.name ?? newName())
     try {
-      const saved = await send<{ warnings?: string[] }>('PUT', path, {
+      const settings = {
         title: title.trim(),
         type,
         url: url.trim(),
         secret: secret.trim(),
         ...chosenContent(),
         paused: old?.paused ?? false,
-      })
+      }
+      const saved = await store<{ index: number; warnings?: string[] }>(path, settings, loaded)
+      loaded &&= saved // for another try, if the test fails
       try {
         await send('POST', path + '/test')
       } catch (e) {

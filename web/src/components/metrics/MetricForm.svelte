@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { encode, send, type Metric } from '../../lib/api'
+  import { encode, store, type Metric } from '../../lib/api'
   import { t } from '../../lib/format'
   import { identifier, showForm } from '../../lib/forms'
   import { notify } from '../../lib/state.svelte'
@@ -46,14 +46,14 @@
   async function onsubmit(e: SubmitEvent) {
     e.preventDefault()
     try {
-      const saved = await send<{ warnings?: string[] }>(
-        'PUT',
+      const saved = await store<{ warnings?: string[] }>(
         'api/metrics/' + encode(initial?.name ?? identifier(title, 'metric')),
         {
           title,
           query,
           lateness: initial?.lateness,
         },
+        initial,
       )
       notify(saved.warnings?.join('. ') ?? 'Metric saved')
       onclose()

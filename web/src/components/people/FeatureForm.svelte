@@ -44,7 +44,10 @@
   async function onsubmit(e: SubmitEvent) {
     e.preventDefault()
     try {
-      const saved = await saveFeature({ name: initial?.name ?? identifier(name, 'feature'), definition, description })
+      const saved = await saveFeature(
+        { name: initial?.name ?? identifier(name, 'feature'), definition, description },
+        initial,
+      )
       notify(saved.warnings?.join('. ') ?? 'Feature saved')
       onclose()
     } catch (e) {

@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { Channel } from '../../lib/alerts'
-  import { encode, get, getText, send } from '../../lib/api'
+  import { encode, get, getText, send, store } from '../../lib/api'
   import { language } from '../../lib/language'
   import { Loader } from '../../lib/loader.svelte'
   import {
@@ -82,7 +82,7 @@
   }
   async function save() {
     const name = report?.name ?? 'report-' + Date.now().toString(36)
-    await send('PUT', 'api/reports/' + encode(name), settings)
+    await store('api/reports/' + encode(name), settings, report)
     notify('Report saved')
   }
 </script>

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { encode, get, send } from '../../lib/api'
+  import { encode, get, send, store } from '../../lib/api'
   import { relativeTime } from '../../lib/format'
   import { serverText } from '../../lib/messages'
   import { Loader } from '../../lib/loader.svelte'
@@ -41,7 +41,7 @@
     deleted = report
   }
   async function restore(report: Report) {
-    await change('Report restored', () => send('PUT', path(report), settingsOf(report)))
+    await change('Report restored', () => store(path(report), settingsOf(report), undefined))
     deleted = undefined
   }
   const actions = (report: Report) => [
