@@ -54,7 +54,7 @@ var samples = []sample{
 // withoutSample are the collections that no single request fills on a plain server, with where they are tested.
 var withoutSample = map[string]string{
 	"alert_state": "TestErasureReachesAlertsAndImports", "privacy_request": "TestARebuildRestoresEverything", "member": "TestARebuildRestoresEverything",
-	"key": "TestARebuildRestoresEverything", "board_link": "TestARebuildRestoresEverything", "project": "tools/spoor/reliability",
+	"key": "TestARebuildRestoresEverything", "board_link": "TestARebuildRestoresEverything", "project": "tools/spoor",
 	"history": "TestNoStaleWriteWins", "board_comments": "shared_test.go", "report_state": "package reports", "report_secret": "package reports",
 	"destination_state": "destinations_test.go", "destination_failures": "destinations_test.go", "destination_members": "destinations_test.go",
 	"topic": "package collect", "topic_state": "package collect", "export": "archive_test.go", "engine": "package engines",
