@@ -22,7 +22,7 @@ import (
 //	SPOOR_BENCH_DATA=DIR go test ./tools/internal/benchstore -run XXX -bench Conditions -benchtime 10x
 
 func equals(path, text string) *scan.Filter {
-	return scan.Where(scan.Field{Kind: scan.FieldColumn, Path: path}, scan.Test{Text: func(t []byte) bool { return string(t) == text }})
+	return scan.Where(scan.Field{Kind: scan.FieldColumn, Path: path}, scan.Test{String: func(t []byte) bool { return string(t) == text }})
 }
 
 func BenchmarkConditions(b *testing.B) {

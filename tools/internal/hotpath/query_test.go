@@ -79,7 +79,7 @@ func filterColumn(tb testing.TB, events int) pair {
 	v, _ := view(tb, events)
 	sections, rows := sectionsOf(v)
 	w := scan.NewWorker(scan.Persons{Hi: uint32(v.Identity.Persons())}, v.Identity)
-	german := scan.Where(scan.Field{Kind: scan.FieldColumn, Path: country}, scan.Test{Text: func(t []byte) bool { return string(t) == "DE" }})
+	german := scan.Where(scan.Field{Kind: scan.FieldColumn, Path: country}, scan.Test{String: func(t []byte) bool { return string(t) == "DE" }})
 	codes, wanted := make([]uint32, 0, rows), 0
 	var x segment.Scratch
 	for _, s := range sections {
