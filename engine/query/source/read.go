@@ -304,5 +304,3 @@ func (x *Source) EachKeys(w *scan.Worker, days []Day, sel *Selection, times scan
 	}
 	return nil
 }
-
-

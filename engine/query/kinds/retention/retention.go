@@ -16,7 +16,6 @@ import (
 	"spoor/segment"
 )
 
-
 // Result is the result of a retention.
 type Result struct {
 	result.Common
@@ -519,4 +518,3 @@ func Persons(src *source.Source, at result.Cell) (*source.CellPersons, error) {
 	}
 	return found, nil
 }
-
