@@ -18,7 +18,8 @@ const (
 	// deletedGroup replaces the key of a firing group whose data was deleted. No query returns it, so the next check ends it like any
 	// group that is gone, and tells those who heard of it.
 	deletedGroup Key = `["(deleted)"]`
-	deletedText      = "The details were removed, because the data of a group was deleted."
+
+	deletedText string = "The details were removed, because the data of a group was deleted."
 
 	// maxNamedBytes bounds state.Named. Beyond it, a deletion removes all texts that name groups.
 	maxNamedBytes = 32 << 10
