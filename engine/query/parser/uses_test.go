@@ -15,9 +15,10 @@ func TestUsesFindsEveryField(t *testing.T) {
 		"trend sum(price * quantity) of a where not (b = 1 or user.c exists) by context.d every day": {"context.d", "properties.b", "properties.price", "properties.quantity", "user.c"},
 		`funnel a[email = "x"] -> b within 1d`:                                                       {"properties.email"},
 		`trend users of any where user in (users of a where plan = 1) and user in cohort "vip"`:      {"properties.plan", "vip (cohort)"},
-		"top latest(email) of any":                                                                   {"properties.email"},
-		`trend count of any user "anna"`:                                                             {"userId"},
-		`trend users of any where user in (users of a user "b")`:                                     {"userId"},
+
+		"top latest(email) of any":                               {"properties.email"},
+		`trend count of any user "anna"`:                         {"userId"},
+		`trend users of any where user in (users of a user "b")`: {"userId"},
 	} {
 		q, err := parser.Parse(text)
 		require.NoError(t, err, text)
