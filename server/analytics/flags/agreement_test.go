@@ -133,3 +133,16 @@ func TestQueriesFlagsAndSDKsAgreeOnEveryOperatorAndType(t *testing.T) {
 	}
 	require.Greater(t, local, len(conditions)/2, "most conditions reach SDKs")
 }
+
+func TestARuleForSDKsIsRefusedIfTheyCouldDisagree(t *testing.T) {
+	check := func(where string, recompute bool) error {
+		return (&Flag{Name: "f", Rules: []Rule{{Where: where, Recompute: recompute}}}).check()
+	}
+	for _, where := range []string{`v >= "2026-03-15"`, `v exists`, `user in cohort "buyers"`, `v > 9 and w matches "(?i)a"`} {
+		require.ErrorContains(t, check(where, true), "turn recompute off", where)
+		require.NoError(t, check(where, false), where)
+	}
+	for _, where := range []string{``, `v > 9`, `v >= "2.0.0" or w = true`} {
+		require.NoError(t, check(where, true), where)
+	}
+}

@@ -8,6 +8,7 @@ package flags
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"regexp"
@@ -325,8 +326,13 @@ func (f *Flag) checkRule(r *Rule) error {
 	if !api.IsLine(r.Name, 0, maxRuleNameBytes) || !api.IsLine(r.Unit, 0, maxNameBytes) {
 		return fmt.Errorf("name and unit must be short lines of text")
 	}
-	if _, err := readCondition(r.Where); err != nil {
+	where, err := readCondition(r.Where)
+	if err != nil {
 		return fmt.Errorf("where: %w", err)
+	}
+	if r.Recompute && where.holds != nil && where.exported == nil {
+		return errors.New("with recompute, SDKs evaluate the rule by themselves, but they could decide this condition differently from the server: " +
+			"they cannot use cohorts, exists, missing or null, or order dates and other strings. Change the condition, or turn recompute off")
 	}
 	if r.IsExperiment() {
 		return f.checkExperiment(r)
