@@ -7,6 +7,8 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+
+	"spoor/segment/encoding"
 )
 
 // The encoding is described in DESIGN.md. These constants are shared with decode.go.
@@ -163,7 +165,7 @@ func (e *encoder) lengths(lens []uint32) {
 	}
 	e.uvarint(int(lo))
 	e.dst = append(e.dst, byte(width))
-	e.dst = appendPacked32(e.dst, lens, lo, width)
+	e.dst = encoding.AppendPacked32(e.dst, lens, lo, int(width))
 }
 
 // texts encodes the number and lengths of texts. Their bytes go to the text area.
@@ -222,7 +224,7 @@ func (e *encoder) codes(c *Codes) {
 	width := uint(bits.Len32(hi - lo))
 	e.uvarint(int(lo))
 	e.dst = append(e.dst, byte(width))
-	e.dst = appendPacked32(e.dst, c.Row, lo, width)
+	e.dst = encoding.AppendPacked32(e.dst, c.Row, lo, int(width))
 	e.words += len(c.Row)
 }
 
@@ -264,7 +266,7 @@ func (e *encoder) column(c *Column) {
 		e.dst = append(e.dst, stringsDict)
 		e.texts(&c.Dict)
 		width := uint(bits.Len32(uint32(c.Dict.Len() - 1)))
-		e.dst = appendPacked32(e.dst, c.Codes, 0, width)
+		e.dst = encoding.AppendPacked32(e.dst, c.Codes, 0, int(width))
 		if width > 0 {
 			e.words += n
 		}

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/bits"
+	"slices"
 	"unsafe"
 )
 
@@ -42,21 +43,20 @@ func appendPacked[T Word](dst []byte, vals []T, base T, width int) []byte {
 		}
 		return dst
 	}
+	at := len(dst)
+	end := at + packedLen(len(vals), width)
+	dst = slices.Grow(dst, end-at+8)[:end+8] // each step stores a whole word
 	var acc uint64
-	fill := 0
+	var fill uint
 	for _, v := range vals {
-		acc |= uint64(v-base) << fill
-		fill += width
-		for fill >= 8 {
-			dst = append(dst, byte(acc))
-			acc >>= 8
-			fill -= 8
-		}
+		acc |= uint64(v-base) << (fill & 7)
+		binary.LittleEndian.PutUint64(dst[at:], acc)
+		fill += uint(width)
+		at += int(fill >> 3)
+		acc >>= fill &^ 7
+		fill &= 7
 	}
-	if fill > 0 {
-		dst = append(dst, byte(acc))
-	}
-	return dst
+	return dst[:end]
 }
 
 //go:generate go run ./genunpack
@@ -122,3 +122,25 @@ func unpack[T Word](dst []T, src []byte, base T, width int) error {
 
 // widthOf returns the number of bits that hold v.
 func widthOf(v uint64) int { return bits.Len64(v) }
+
+// These are appendPacked and unpack for package batch. They are not generic, so that importers do not compile the loops again.
+
+// AppendPacked32 appends v-base for each v with width bits each, least significant bit first.
+func AppendPacked32(dst []byte, vals []uint32, base uint32, width int) []byte {
+	return appendPacked(dst, vals, base, width)
+}
+
+// AppendPacked64 is AppendPacked32 for wider values. Above 57 bits, each takes 8 bytes.
+func AppendPacked64(dst []byte, vals []int64, base int64, width int) []byte {
+	return appendPacked(dst, vals, base, width)
+}
+
+// Unpack32 reads what AppendPacked32 wrote. It fails if src is too short.
+func Unpack32(dst []uint32, src []byte, base uint32, width int) error {
+	return unpack(dst, src, base, width)
+}
+
+// Unpack64 reads what AppendPacked64 wrote. It fails if src is too short.
+func Unpack64(dst []int64, src []byte, base int64, width int) error {
+	return unpack(dst, src, base, width)
+}
