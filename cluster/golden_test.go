@@ -61,7 +61,7 @@ func TestASnapshotOfAnotherVersionIsRefusedByName(t *testing.T) {
 	require.NoError(t, err)
 	_, body, _ := strings.Cut(string(want), " ")
 	body = strings.Replace(body, `"version":1`, `"version":99`, 1)
-	_, err = openSnapshots(snapshotsOf(t, fmt.Appendf(nil, "%08x %s", crc32.Checksum([]byte(body), castagnoli), body)), "snapshots")
+	_, err = openSnapshots(snapshotsOf(t, fmt.Appendf(nil, "%08x %s", crc32.Checksum([]byte(body), crc32.MakeTable(crc32.Castagnoli)), body)), "snapshots")
 	require.ErrorContains(t, err, "unsupported version 99, this program reads version 1")
 }
 

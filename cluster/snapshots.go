@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"spoor/internal/frame"
 	"spoor/internal/vfs"
 )
 
@@ -26,8 +26,6 @@ const (
 	snapshotPrefix  = "snapshot-"
 	snapshotVersion = 1
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // snapshots stores the library's snapshots as small immutable files. Their names contain term and
 // index, so they sort by age.
@@ -104,8 +102,8 @@ func (s *snapshots) read(name string) (snapshotFile, error) {
 
 // checked verifies the checksum and returns the rest of a file.
 func checked(b []byte) ([]byte, error) {
-	sum, body, ok := bytes.Cut(b, []byte(" "))
-	if !ok || string(sum) != fmt.Sprintf("%08x", crc32.Checksum(body, castagnoli)) {
+	body, ok := frame.UnwrapLine(b)
+	if !ok {
 		return nil, errors.New("it is corrupt; restore the data directory from a backup")
 	}
 	return body, nil
@@ -223,9 +221,7 @@ func (k *sinkFile) Close() error {
 	k.file.Meta.Size = int64(len(k.file.Data))
 	b, err := json.Marshal(k.file)
 	if err == nil {
-		b = append(b, '\n')
-		b = append(fmt.Appendf(nil, "%08x ", crc32.Checksum(b, castagnoli)), b...)
-		err = vfs.WriteFileAtomic(k.s.fs, filepath.Join(k.s.dir, k.ID()), b)
+		err = vfs.WriteFileAtomic(k.s.fs, filepath.Join(k.s.dir, k.ID()), frame.WrapLine(append(b, '\n')))
 	}
 	if err != nil {
 		k.err = fmt.Errorf("write snapshot %s: %w", k.ID(), err)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"path/filepath"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/hashicorp/raft"
 
+	"spoor/internal/frame"
 	"spoor/internal/vfs"
 )
 
@@ -354,8 +354,7 @@ func (s *snapshots) writeInstalled(index uint64) error {
 	if err != nil {
 		return err
 	}
-	b = append(fmt.Appendf(nil, "%08x ", crc32.Checksum(b, castagnoli)), b...)
-	return vfs.WriteFileAtomic(s.fs, filepath.Join(s.dir, installedName), b)
+	return vfs.WriteFileAtomic(s.fs, filepath.Join(s.dir, installedName), frame.WrapLine(b))
 }
 
 // installed returns the index in that file, or 0.

@@ -14,6 +14,7 @@ import (
 	"spoor/index"
 	"spoor/segment"
 	"spoor/segment/batch"
+	"spoor/segment/encoding"
 )
 
 // Apply turns the log into state. The log is the only write-ahead log: Apply syncs nothing, and an entry is durable because Raft has
@@ -167,30 +168,18 @@ func SetReceivedAt(entry []byte, micros int64) { batch.SetEncodedReceivedAt(entr
 // PutEntry stores a document, for example a saved query or a setting. It replaces a document of the
 // same kind and name.
 func PutEntry(kind, name string, value []byte) []byte {
-	return append(appendString(appendString([]byte{entryPut}, kind), name), value...)
+	return append(encoding.AppendPrefixed(encoding.AppendPrefixed([]byte{entryPut}, kind), name), value...)
 }
 
 // DeleteEntry deletes a document.
 func DeleteEntry(kind, name string) []byte {
-	return appendString(appendString([]byte{entryDelete}, kind), name)
+	return encoding.AppendPrefixed(encoding.AppendPrefixed([]byte{entryDelete}, kind), name)
 }
 
 // IfEntry makes a PutEntry or DeleteEntry depend on the version of its document: Document.Index, or 0 if there is none.
 // With another version, the entry has no effect, and its result is ErrDocumentChanged.
 func IfEntry(version uint64, change []byte) []byte {
 	return append(binary.AppendUvarint([]byte{entryIf}, version), change...)
-}
-
-func appendString(dst []byte, s string) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
-}
-
-func readString(b []byte) (text string, rest []byte, err error) {
-	n, used := binary.Uvarint(b)
-	if used <= 0 || n > uint64(len(b)-used) {
-		return "", nil, fmt.Errorf("%w: a text of %d bytes in %d bytes", ErrEntry, n, len(b))
-	}
-	return string(b[used : used+int(n)]), b[used+int(n):], nil
 }
 
 // EventsResult is the result of applying a batch.
@@ -265,18 +254,12 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 		}
 		return db.applyEvents(index, b)
 	case entryIdentify:
-		user, rest, err := readString(body)
-		if err != nil {
-			return Result{}, err
-		}
-		anon, _, err := readString(rest)
-		if err != nil {
-			return Result{}, err
-		}
-		if user == "" || anon == "" {
+		r := encoding.NewLane(body)
+		user, anon := r.Prefixed(), r.Prefixed()
+		if len(user) == 0 || len(anon) == 0 {
 			return Result{}, fmt.Errorf("%w: an identify entry needs both ids", ErrEntry)
 		}
-		calls := []person.IdentifyCall{{UserID: []byte(user), AnonymousID: []byte(anon)}}
+		calls := []person.IdentifyCall{{UserID: user, AnonymousID: anon}}
 		return Result{Identify: db.applyIdentify(index, calls)}, nil
 	case entryIdentifies, entryAssign:
 		calls, err := person.ReadIdentifyCalls(body)
@@ -290,11 +273,7 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 		}
 		result := db.applyIdentify(index, calls)
 		if db.state().traits.Waiting() >= maxWaitingTraits {
-			db.mem.Lock()
-			if len(db.mem.flushing) == 0 { // otherwise a flush is already pending
-				db.rotate()
-			}
-			db.mem.Unlock()
+			db.checkpointSoon()
 		}
 		return Result{Identify: result}, nil
 	case entryPut, entryDelete:
@@ -337,12 +316,12 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 
 // readDocument reads the content of an entryPut or entryDelete.
 func readDocument(body []byte) (kind, name string, value []byte, err error) {
-	kind, rest, err := readString(body)
-	if err != nil {
-		return "", "", nil, err
+	r := encoding.NewLane(body)
+	kind, name = string(r.Prefixed()), string(r.Prefixed())
+	if r.Err() != nil {
+		return "", "", nil, fmt.Errorf("%w: the name of a document is truncated", ErrEntry)
 	}
-	name, value, err = readString(rest)
-	return kind, name, value, err
+	return kind, name, r.Rest(), nil
 }
 
 // applyIf applies the change of a document that has the expected version.
@@ -579,6 +558,15 @@ func (db *DB) awaitMemory() {
 		db.mem.room.Wait()
 	}
 	db.flushes.blocked.Store(false)
+}
+
+// checkpointSoon starts a flush, which also saves the other stores, unless one is pending.
+func (db *DB) checkpointSoon() {
+	db.mem.Lock()
+	defer db.mem.Unlock()
+	if len(db.mem.flushing) == 0 {
+		db.rotate()
+	}
 }
 
 // rotate closes the active memtable and lets the background flush it. The caller holds db.mem.

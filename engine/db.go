@@ -171,13 +171,12 @@ type progress struct {
 type savedFiles struct {
 	mu               sync.Mutex
 	nextFile         atomic.Uint64
-	identityFile     string
-	identityBytes    int64
-	traits           person.TraitFile
+	identity         frame.File
+	traits           frame.File
 	documents        string
 	documentsChanged atomic.Bool // since they were saved
-	deadLetters      deadletter.File
-	audit            audit.File
+	deadLetters      frame.File
+	audit            frame.File
 	offloadKey       string
 	erasedRows       map[string]int64 // by deletion request
 	forgotten        uint64
@@ -403,8 +402,7 @@ func (l *state) close() {
 
 // adopt takes over values from the newest manifest.
 func (db *DB) adopt(m *manifest) {
-	db.saved.identityFile = m.IdentityFile
-	db.saved.identityBytes = m.IdentityBytes
+	db.saved.identity = frame.File{Name: m.IdentityFile, Bytes: m.IdentityBytes}
 	db.saved.documents = m.Documents
 	db.saved.traits, db.saved.deadLetters, db.saved.audit = m.Traits, m.DeadLetters, m.Audit
 	db.saved.offloadKey = m.Cold

@@ -16,13 +16,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"spoor/engine/objstore"
-
-	"spoor/engine/audit"
-	"spoor/engine/deadletter"
 	"spoor/engine/erasure"
+	"spoor/engine/objstore"
 	"spoor/engine/person"
-
 	"spoor/internal/frame"
 	"spoor/internal/vfs"
 	"spoor/segment"
@@ -56,11 +52,11 @@ type manifest struct {
 	IdentityFile  string `json:"identityFile"`
 	IdentityBytes int64  `json:"identityBytes"`
 	// Traits names the file of traits and its valid size.
-	Traits person.TraitFile `json:"traits,omitzero"`
+	Traits frame.File `json:"traits,omitzero"`
 	// Letters names the file of dead letters and its valid size.
-	DeadLetters deadletter.File `json:"letters,omitzero"`
+	DeadLetters frame.File `json:"letters,omitzero"`
 	// Audit names the file of the audit log and its valid size.
-	Audit audit.File `json:"audit,omitzero"`
+	Audit frame.File `json:"audit,omitzero"`
 	// DedupeKey is the store's secret, see idKey.
 	DedupeKey []byte `json:"dedupeKey,omitempty"`
 	// Backup lists the files with their checksums. It is nil for a store, and never nil for a

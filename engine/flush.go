@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"spoor/engine/audit"
+	"spoor/engine/deadletter"
 	"spoor/engine/erasure"
 	"spoor/engine/query/scan"
 	"spoor/segment"
@@ -309,12 +311,12 @@ func (db *DB) commit(e edit, install func()) error {
 		return err
 	}
 	db.saved.strays = append(db.saved.strays, oldDocs)
-	oldDeadLetters, err := db.saveDeadLetters()
+	oldDeadLetters, err := db.saveJournal(&db.saved.deadLetters, deadletter.Suffix, db.state().deadLetters.Save)
 	if err != nil {
 		return err
 	}
 	db.saved.strays = append(db.saved.strays, oldDeadLetters)
-	oldAudit, err := db.saveAudit()
+	oldAudit, err := db.saveJournal(&db.saved.audit, audit.Suffix, db.state().audit.Save)
 	if err != nil {
 		return err
 	}
@@ -328,7 +330,7 @@ func (db *DB) commit(e edit, install func()) error {
 	m := &manifest{
 		Applied: applied, LastReceived: db.progress.lastReceived.Load(), MaxTime: db.progress.maxTime.Load(),
 		NextFile:     db.saved.nextFile.Load(),
-		IdentityFile: db.saved.identityFile, IdentityBytes: db.saved.identityBytes, Documents: db.saved.documents,
+		IdentityFile: db.saved.identity.Name, IdentityBytes: db.saved.identity.Bytes, Documents: db.saved.documents,
 		Traits: db.saved.traits, DeadLetters: db.saved.deadLetters, Audit: db.saved.audit,
 		DedupeKey: db.state().idKey.Bytes(), Erased: erased, Forgotten: db.saved.forgotten, Cold: db.saved.offloadKey,
 	}

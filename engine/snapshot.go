@@ -499,7 +499,7 @@ func (db *DB) replaceManifest(s *Staged) (old []string, err error) {
 		return nil, err
 	}
 	for _, name := range append([]string{
-		db.saved.identityFile, db.saved.documents, db.saved.traits.Name,
+		db.saved.identity.Name, db.saved.documents, db.saved.traits.Name,
 		db.saved.deadLetters.Name, db.saved.audit.Name,
 	}, db.saved.strays...) {
 		if name != "" && isOrphan(name, s.m) {

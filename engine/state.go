@@ -9,8 +9,10 @@ import (
 	"spoor/engine/erasure"
 	"spoor/engine/event"
 	"spoor/engine/person"
+	"spoor/internal/frame"
 	"spoor/internal/vfs"
 	"spoor/segment/batch"
+	"spoor/segment/encoding"
 )
 
 // Persons are stored in two files: the identity graph and the traits. Checkpoints append changes.
@@ -44,16 +46,25 @@ func (db *DB) savePersons() (old string, err error) {
 	if change == nil {
 		return "", nil
 	}
-	f, err := change.Write(db.fs, db.dir, db.saved.traits,
-		func() string { return db.newStateName(person.TraitFileSuffix) })
-	if err != nil {
+	if old, err = db.saveJournal(&db.saved.traits, person.TraitFileSuffix, change.Write); err != nil {
 		db.state().traits.Back(change)
+	}
+	return old, err
+}
+
+// journalWriter makes the changes of a store durable, by appending to its file or by writing one with a new name.
+type journalWriter func(fsys vfs.FS, dir string, old frame.File, newName func() string) (frame.File, error)
+
+// saveJournal updates a file, and returns the one that it has replaced, or "". The caller holds saved.mu.
+func (db *DB) saveJournal(file *frame.File, suffix string, write journalWriter) (old string, err error) {
+	f, err := write(db.fs, db.dir, *file, func() string { return db.newStateName(suffix) })
+	if err != nil {
 		return "", err
 	}
-	if db.saved.traits.Name != f.Name {
-		old = db.saved.traits.Name
+	if file.Name != f.Name {
+		old = file.Name
 	}
-	db.saved.traits = f
+	*file = f
 	return old, nil
 }
 
@@ -73,44 +84,29 @@ func (db *DB) newStateName(suffix string) string {
 const identitySuffix = ".identity"
 
 // saveIdentity appends operations to the identity file. The caller holds saved.mu.
-func (db *DB) saveIdentity(ops []byte) error {
-	if len(ops) == 0 {
-		return nil
-	}
-	if db.saved.identityFile == "" {
-		name := db.newStateName(identitySuffix)
-		head := person.GraphFileHeader()
-		if err := db.writeWhole(name, head); err != nil {
-			return fmt.Errorf("write identity: %w", err)
-		}
-		db.saved.identityFile, db.saved.identityBytes = name, int64(len(head))
-	}
-	frame := person.GraphFileFrame(ops)
-	f, err := db.fs.OpenReadWrite(db.pathOf(db.saved.identityFile))
-	if err != nil {
-		return fmt.Errorf("write identity: %w", err)
-	}
-	_, err = f.WriteAt(frame, db.saved.identityBytes)
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
+func (db *DB) saveIdentity(ops []byte) (err error) {
+	f := db.saved.identity
+	switch {
+	case len(ops) == 0:
+	case f.Name == "":
+		f, err = person.GraphFormat.Create(db.fs, db.dir, db.newStateName(identitySuffix), ops)
+	default:
+		f, err = f.Append(db.fs, db.dir, ops)
 	}
 	if err != nil {
 		return fmt.Errorf("write identity: %w", err)
 	}
-	db.saved.identityBytes += int64(len(frame))
+	db.saved.identity = f
 	return nil
 }
 
 // rewriteIdentity writes a new identity file without deleted ids and returns the replaced one. The
 // caller holds saved.mu.
 func (db *DB) rewriteIdentity() (old string, err error) {
-	if db.saved.identityFile == "" {
+	if db.saved.identity.Name == "" {
 		return "", nil
 	}
-	b, err := readPrefix(db.fs, db.pathOf(db.saved.identityFile), db.saved.identityBytes)
+	b, err := readPrefix(db.fs, db.pathOf(db.saved.identity.Name), db.saved.identity.Bytes)
 	if err == nil {
 		b, err = person.RewriteGraphFile(b)
 	}
@@ -121,9 +117,8 @@ func (db *DB) rewriteIdentity() (old string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("rewrite identity: %w", err)
 	}
-	old = db.saved.identityFile
-	db.saved.identityFile = name
-	db.saved.identityBytes = int64(len(b))
+	old = db.saved.identity.Name
+	db.saved.identity = frame.File{Name: name, Bytes: int64(len(b))}
 	return old, nil
 }
 
@@ -287,7 +282,7 @@ func DeadLettersEntry(b deadletter.Bounds, encoded []byte) []byte {
 func RemoveDeadLettersEntry(b deadletter.Bounds, ids []string) []byte {
 	entry := deadletter.AppendBounds([]byte{entryRemoveDeadLetters}, b)
 	for _, id := range ids {
-		entry = deadletter.AppendText(entry, id)
+		entry = encoding.AppendPrefixed(entry, id)
 	}
 	return entry
 }
@@ -295,11 +290,11 @@ func RemoveDeadLettersEntry(b deadletter.Bounds, ids []string) []byte {
 // DeadLetters returns the dead letters. Only log entries change them.
 func (db *DB) DeadLetters() *deadletter.Store { return db.state().deadLetters }
 
-// maxWaitingLetters is the size of unsaved dead letters that triggers a checkpoint. Otherwise it
+// maxWaitingDeadLetters is the size of unsaved dead letters that triggers a checkpoint. Otherwise it
 // comes with the events.
 const maxWaitingDeadLetters = 32 << 20
 
-// applyLetters stores or deletes dead letters and returns their number.
+// applyDeadLetters stores or deletes dead letters and returns their number.
 func (db *DB) applyDeadLetters(index uint64, kind byte, body []byte) (Result, error) {
 	change := db.state().deadLetters.Put
 	if kind == entryRemoveDeadLetters {
@@ -325,31 +320,12 @@ func (db *DB) applyDeadLetters(index uint64, kind byte, body []byte) (Result, er
 		}
 	}
 	if db.state().deadLetters.Waiting() >= maxWaitingDeadLetters {
-		db.mem.Lock()
-		if len(db.mem.flushing) == 0 { // otherwise a flush is already pending
-			db.rotate()
-		}
-		db.mem.Unlock()
+		db.checkpointSoon()
 	}
 	return Result{DeadLetters: n}, nil
 }
 
-// saveLetters writes unsaved dead letters and returns the replaced file, or "". The caller holds
-// saved.mu.
-func (db *DB) saveDeadLetters() (old string, err error) {
-	f, err := db.state().deadLetters.Save(db.fs, db.dir, db.saved.deadLetters,
-		func() string { return db.newStateName(deadletter.Suffix) })
-	if err != nil {
-		return "", err
-	}
-	if db.saved.deadLetters.Name != f.Name {
-		old = db.saved.deadLetters.Name
-	}
-	db.saved.deadLetters = f
-	return old, nil
-}
-
-// loadLetters opens the dead letters of a manifest.
+// loadDeadLetters opens the dead letters of a manifest.
 func loadDeadLetters(fsys vfs.FS, dir string, m *manifest) (*deadletter.Store, error) {
 	if m.DeadLetters.Name == "" {
 		return deadletter.New(), nil
@@ -430,11 +406,7 @@ func (db *DB) applyAudited(index uint64, body []byte) (Result, error) {
 		return Result{}, fmt.Errorf("%w: %w", ErrEntry, err)
 	}
 	if db.state().audit.Waiting() >= maxWaitingAudit {
-		db.mem.Lock()
-		if len(db.mem.flushing) == 0 { // otherwise a flush is already pending
-			db.rotate()
-		}
-		db.mem.Unlock()
+		db.checkpointSoon()
 	}
 	switch {
 	case len(change) == 0:
@@ -443,20 +415,6 @@ func (db *DB) applyAudited(index uint64, body []byte) (Result, error) {
 		return Result{}, fmt.Errorf("%w: records of the audit log about others", ErrEntry)
 	}
 	return db.apply(index, change)
-}
-
-// saveAudit writes unsaved records and returns the replaced file, or "". The caller holds saved.mu.
-func (db *DB) saveAudit() (old string, err error) {
-	f, err := db.state().audit.Save(db.fs, db.dir, db.saved.audit,
-		func() string { return db.newStateName(audit.Suffix) })
-	if err != nil {
-		return "", err
-	}
-	if db.saved.audit.Name != f.Name {
-		old = db.saved.audit.Name
-	}
-	db.saved.audit = f
-	return old, nil
 }
 
 // loadAudit opens the audit log of a manifest.

@@ -1,16 +1,15 @@
 package membership
 
 import (
-	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"path/filepath"
 
+	"spoor/internal/frame"
 	"spoor/internal/vfs"
 )
 
@@ -27,8 +26,6 @@ const (
 	diskBytes       = 16
 	diskDigits      = 2 * diskBytes
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 type identity struct {
 	Version int    `json:"version"`
@@ -59,8 +56,8 @@ func OpenIdentity(fsys vfs.FS, dir, id string, random io.Reader) (disk string, e
 }
 
 func parseIdentity(b []byte) (i identity, err error) {
-	sum, body, ok := bytes.Cut(b, []byte(" "))
-	if !ok || string(sum) != fmt.Sprintf("%08x", crc32.Checksum(body, castagnoli)) {
+	body, ok := frame.UnwrapLine(b)
+	if !ok {
 		return i, errors.New("it is corrupt; if the rest of the directory is intact, delete the file")
 	}
 	if err := json.Unmarshal(body, &i); err != nil {
@@ -84,8 +81,7 @@ func makeIdentity(fsys vfs.FS, dir, id string, random io.Reader) (string, error)
 	}
 	body = append(body, '\n')
 	if err = fsys.MkdirAll(dir); err == nil {
-		err = vfs.WriteFileAtomic(fsys, filepath.Join(dir, IdentityFile),
-			append(fmt.Appendf(nil, "%08x ", crc32.Checksum(body, castagnoli)), body...))
+		err = vfs.WriteFileAtomic(fsys, filepath.Join(dir, IdentityFile), frame.WrapLine(body))
 	}
 	if err != nil {
 		return "", fmt.Errorf("write owner of the data directory: %w", err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/internal/frame"
 	"spoor/internal/vfs"
 )
 
@@ -44,7 +45,7 @@ func TestTheStoreEqualsAListThroughCheckpointsDeletionsAndRestarts(t *testing.T)
 		r := rand.New(rand.NewSource(int64(seed)))
 		fsys := vfs.NewMem()
 		require.NoError(t, fsys.MkdirAll("d"))
-		s, file, files := New(), File{}, 0
+		s, file, files := New(), frame.File{}, 0
 		plain := New() // never saved
 		newName := func() string { files++; return fmt.Sprint(files, Suffix) }
 		first, n := uint64(0), 0
@@ -161,7 +162,7 @@ func FuzzCheck(f *testing.F) {
 	_ = mem.MkdirAll("d")
 	s := New()
 	_, _ = s.Append(1, AppendEntry(nil, 0, []Record{{1, object(1)}}))
-	file, _ := s.Save(mem, "d", File{}, func() string { return "x" })
+	file, _ := s.Save(mem, "d", frame.File{}, func() string { return "x" })
 	whole, _ := vfs.ReadFile(mem, "d/"+file.Name)
 	f.Add(whole)
 	f.Fuzz(func(_ *testing.T, b []byte) { _ = Check(bytes.NewReader(b), int64(len(b))) })

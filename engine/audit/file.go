@@ -5,33 +5,28 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"path"
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
+	"spoor/internal/frame"
 	"spoor/internal/vfs"
 	"spoor/segment/encoding"
 )
 
-// The file consists of a header and frames. Each checkpoint with changes appends one:
+// The file is a frame.Journal. Each checkpoint with changes appends a frame:
 //
-//	"SPOORAUD" | version u32 | frames
-//	frame: length u32 | CRC32C of the body u32 | body
 //	body:  uvarint log index of the last entry | uvarint number of the oldest kept record
 //	       | uvarint number of the first record | uvarint records | varint earliest, latest time
 //	       | hash of the last record, 32 bytes | uvarint bytes of lines | lines, compressed with zstd
 //
 // When the small frames of many checkpoints, or deleted records, outgrow the rest, the file is
 // rewritten with large frames.
-const (
-	fileMagic   = "SPOORAUD"
-	fileVersion = 1
-	fileHead    = 12
-	frameHead   = 8
+var format = frame.Journal{Magic: "SPOORAUD", Version: 1}
 
+const (
 	largeFrame    = 256 << 10 // bytes of lines in a frame of a rewritten file
 	maxFrameLines = 1 << 30   // bytes; memory holds all records between two checkpoints, which are one frame
 	minRewrite    = 1 << 20   // smaller files are not rewritten
@@ -40,16 +35,8 @@ const (
 	Suffix = ".audit"
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // ErrFile is wrapped if the file is invalid.
 var ErrFile = errors.New("invalid file of the audit log")
-
-// File names the current file and how many of its bytes are valid.
-type File struct {
-	Name  string `json:"name"`
-	Bytes int64  `json:"bytes"`
-}
 
 // fileState says whether to rewrite the file.
 type fileState struct {
@@ -62,20 +49,14 @@ var (
 	decoder, _ = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxFrameLines))
 )
 
-// appendFrame encodes a frame and returns its length.
-func appendFrame(dst []byte, last uint64, p Position, part *run, lines []byte) (frame []byte, length int64) {
-	start := len(dst)
-	dst = append(dst, make([]byte, frameHead)...)
-	for _, v := range []uint64{last, p.First, part.first, uint64(part.n)} {
+// appendBody encodes the body of a frame.
+func (s *Store) appendBody(dst []byte, part *run, lines []byte) []byte {
+	for _, v := range []uint64{s.last, s.First, part.first, uint64(part.n)} {
 		dst = binary.AppendUvarint(dst, v)
 	}
 	dst = binary.AppendVarint(binary.AppendVarint(dst, part.from), part.to)
-	dst = binary.AppendUvarint(append(dst, p.Head[:]...), uint64(len(lines)))
-	dst = encoder.EncodeAll(lines, dst)
-	body := dst[start+frameHead:]
-	binary.LittleEndian.PutUint32(dst[start:], uint32(len(body)))
-	binary.LittleEndian.PutUint32(dst[start+4:], crc32.Checksum(body, castagnoli))
-	return dst, int64(len(dst) - start)
+	dst = binary.AppendUvarint(append(dst, s.Head[:]...), uint64(len(lines)))
+	return encoder.EncodeAll(lines, dst)
 }
 
 // readFrame decodes a frame without its lines, which are returned compressed.
@@ -98,7 +79,7 @@ func readFrame(body []byte) (last uint64, p Position, part run, compressed []byt
 // Save makes all changes durable and returns the current file. newName returns the name of a rewritten
 // file; the caller deletes the old one when nothing names it any more. Calls must not overlap. After an
 // error, the next call rewrites the file.
-func (s *Store) Save(fsys vfs.FS, dir string, old File, newName func() string) (File, error) {
+func (s *Store) Save(fsys vfs.FS, dir string, old frame.File, newName func() string) (frame.File, error) {
 	s.mu.RLock()
 	if !s.changed && !s.file.rewrite {
 		s.mu.RUnlock()
@@ -134,7 +115,7 @@ func (s *Store) snapshot() *Store {
 	}
 }
 
-func (s *Store) write(fsys vfs.FS, dir string, old File, newName func() string) (File, []run, *vfs.SharedFile, error) {
+func (s *Store) write(fsys vfs.FS, dir string, old frame.File, newName func() string) (frame.File, []run, *vfs.SharedFile, error) {
 	var kept, gone int64
 	for i := range s.runs {
 		if s.runs[i].end() <= s.First && s.runs[i].n > 0 {
@@ -146,41 +127,30 @@ func (s *Store) write(fsys vfs.FS, dir string, old File, newName func() string) 
 	if s.file.rewrite || s.disk == nil || old.Name == "" || max(s.file.small, gone) > max(kept/2, minRewrite) {
 		return s.rewrite(fsys, dir, newName())
 	}
-	frame, length := appendFrame(nil, s.last, s.Position, &s.fresh, s.lines)
-	h, err := fsys.OpenReadWrite(path.Join(dir, old.Name))
-	if err != nil {
-		return old, nil, nil, err
-	}
-	if _, err = h.WriteAt(frame, old.Bytes); err == nil {
-		err = h.Sync()
-	}
-	if err := errors.Join(err, h.Close()); err != nil {
-		return old, nil, nil, err
-	}
-	s.fresh.at, s.fresh.length = old.Bytes, length
-	s.file.small += length
-	return File{old.Name, old.Bytes + length}, append(s.runs, s.fresh), nil, nil
+	f, err := old.Append(fsys, dir, s.appendBody(nil, &s.fresh, s.lines))
+	s.fresh.at, s.fresh.length = old.Bytes, f.Bytes-old.Bytes
+	s.file.small += s.fresh.length
+	return f, append(s.runs, s.fresh), nil, err
 }
 
 // rewrite writes the records that are kept to a new file, in large frames.
-func (s *Store) rewrite(fsys vfs.FS, dir, name string) (f File, runs []run, opened *vfs.SharedFile, err error) {
+func (s *Store) rewrite(fsys vfs.FS, dir, name string) (f frame.File, runs []run, opened *vfs.SharedFile, err error) {
 	f.Name = name
 	err = vfs.WriteAtomic(fsys, path.Join(dir, name), func(w io.Writer) error {
-		head := binary.LittleEndian.AppendUint32([]byte(fileMagic), fileVersion)
+		head := format.Header()
 		if _, err := w.Write(head); err != nil {
 			return err
 		}
 		f.Bytes = int64(len(head))
-		var lines, frame []byte
+		var lines, framed []byte
 		var part run
 		put := func() error {
-			position := s.Position
-			frame, part.length = appendFrame(frame[:0], s.last, position, &part, lines)
-			part.at, part.lines = f.Bytes, int64(len(lines))
+			framed = frame.Append(framed[:0], s.appendBody(nil, &part, lines))
+			part.at, part.length, part.lines = f.Bytes, int64(len(framed)), int64(len(lines))
 			f.Bytes += part.length
 			runs = append(runs, part)
 			part, lines = run{first: part.end()}, lines[:0]
-			_, err := w.Write(frame)
+			_, err := w.Write(framed)
 			return err
 		}
 		var buffers frameBuffers
@@ -226,7 +196,7 @@ func (s *Store) rewrite(fsys vfs.FS, dir, name string) (f File, runs []run, open
 }
 
 // Load reads a file in dir and keeps it open until Close.
-func Load(fsys vfs.FS, dir string, f File) (*Store, error) {
+func Load(fsys vfs.FS, dir string, f frame.File) (*Store, error) {
 	h, err := fsys.Open(path.Join(dir, f.Name))
 	if err != nil {
 		return nil, fmt.Errorf("read the audit log: %w", err)
@@ -250,23 +220,10 @@ func Check(file io.ReaderAt, n int64) error {
 
 // read reads the frames of a file and, if verify is set, checks the chain.
 func (s *Store) read(file io.ReaderAt, size int64, verify bool) error {
-	var head [fileHead]byte
-	if n, err := file.ReadAt(head[:], 0); n < len(head) || size < fileHead {
-		return fmt.Errorf("it has no header: %w", errors.Join(err, io.ErrUnexpectedEOF))
-	}
-	if string(head[:8]) != fileMagic {
-		return fmt.Errorf("it does not start with %s", fileMagic)
-	}
-	if v := binary.LittleEndian.Uint32(head[8:]); v != fileVersion {
-		return fmt.Errorf("unsupported version %d, this program reads version %d", v, fileVersion)
-	}
 	var verifier Verifier
 	var buffers frameBuffers
-	for at := int64(fileHead); at < size; {
-		body, err := readBody(file, at, size, &buffers)
-		if err != nil {
-			return err
-		}
+	err := format.Each(file, size, func(body []byte, at int64) error {
+		at -= frame.HeadBytes
 		last, p, part, compressed, err := readFrame(body)
 		if err != nil {
 			return fmt.Errorf("at byte %d: %w", at, err)
@@ -274,7 +231,7 @@ func (s *Store) read(file io.ReaderAt, size int64, verify bool) error {
 		if len(s.runs) > 0 && part.first != s.Next {
 			return fmt.Errorf("at byte %d: record %d follows record %d", at, part.first, s.Next-1)
 		}
-		part.at, part.length = at, int64(frameHead+len(body))
+		part.at, part.length = at, int64(frame.HeadBytes+len(body))
 		if verify {
 			text, err := part.unpack(compressed, &buffers)
 			if err != nil {
@@ -289,7 +246,10 @@ func (s *Store) read(file io.ReaderAt, size int64, verify bool) error {
 		if part.lines < largeFrame {
 			s.file.small += part.length
 		}
-		at += part.length
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	s.fresh = run{first: s.Next}
 	if verify && verifier.Records > 0 && verifier.Head != s.Head.String() {
@@ -299,26 +259,9 @@ func (s *Store) read(file io.ReaderAt, size int64, verify bool) error {
 }
 
 // frameBuffers are reused from frame to frame.
-type frameBuffers struct{ body, lines []byte }
-
-// readBody reads the body of a frame and checks it.
-func readBody(file io.ReaderAt, at, size int64, buffers *frameBuffers) ([]byte, error) {
-	var head [frameHead]byte
-	if n, err := file.ReadAt(head[:], at); n < len(head) {
-		return nil, fmt.Errorf("at byte %d: %w", at, errors.Join(err, io.ErrUnexpectedEOF))
-	}
-	n := int64(binary.LittleEndian.Uint32(head[:]))
-	if n > size-at-frameHead {
-		return nil, fmt.Errorf("%d bytes are missing at byte %d", n-(size-at-frameHead), at)
-	}
-	buffers.body = slices.Grow(buffers.body[:0], int(n))[:n]
-	if got, err := file.ReadAt(buffers.body, at+frameHead); got < len(buffers.body) {
-		return nil, fmt.Errorf("%d of %d bytes at byte %d: %w", got, n, at, err)
-	}
-	if crc32.Checksum(buffers.body, castagnoli) != binary.LittleEndian.Uint32(head[4:]) {
-		return nil, fmt.Errorf("checksum mismatch in a frame of %d bytes at byte %d", n, at)
-	}
-	return buffers.body, nil
+type frameBuffers struct {
+	frames frame.Reader
+	lines  []byte
 }
 
 // Close releases the file. No other method may be called after it.
@@ -336,7 +279,9 @@ func readLines(disk *vfs.SharedFile, part *run, buffers *frameBuffers) ([]byte, 
 	if disk == nil {
 		return nil, errClosed
 	}
-	body, err := readBody(disk, part.at, part.at+part.length, buffers)
+	r := &buffers.frames
+	r.File, r.At, r.End = disk, part.at, part.at+part.length
+	body, err := r.Next()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrFile, disk.Path, err)
 	}

@@ -75,10 +75,10 @@ func AppendBounds(dst []byte, b Bounds) []byte {
 // A text is a uvarint length and its bytes.
 func Append(dst []byte, l *Letter) []byte {
 	for _, t := range []string{l.ID, l.Name, l.Source, l.Reason, l.Message, l.Path} {
-		dst = AppendText(dst, t)
+		dst = encoding.AppendPrefixed(dst, t)
 	}
 	dst = binary.AppendVarint(binary.AppendUvarint(dst, uint64(l.Version)), l.Received)
-	return AppendText(dst, l.Event)
+	return encoding.AppendPrefixed(dst, l.Event)
 }
 
 // Decode returns dead letters that Append has encoded.
@@ -88,11 +88,6 @@ func Decode(encoded []byte) (deadLetters []*Letter, err error) {
 		deadLetters = append(deadLetters, r.deadLetter())
 	}
 	return deadLetters, r.error()
-}
-
-// AppendText appends the id of a dead letter to delete.
-func AppendText[T string | []byte](dst []byte, t T) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(t))), t...)
 }
 
 // reader decodes an entry. After an error it returns zeros.
@@ -116,15 +111,13 @@ func (r *reader) error() error {
 	return nil
 }
 
-func (r *reader) text() []byte { return r.Bytes(r.Count(len(r.Rest()))) }
-
 func (r *reader) deadLetter() *Letter {
 	l := &Letter{}
 	for _, t := range []*string{&l.ID, &l.Name, &l.Source, &l.Reason, &l.Message, &l.Path} {
-		*t = string(r.text())
+		*t = string(r.Prefixed())
 	}
 	l.Version, l.Received = int(r.Uvarint()), r.Varint()
-	l.Event = slices.Clone(r.text())
+	l.Event = slices.Clone(r.Prefixed())
 	r.nameless = r.nameless || r.Err() == nil && l.ID == ""
 	return l
 }
@@ -157,8 +150,8 @@ type labels struct {
 // sumOf returns the checksum of an encoded dead letter: XXH64 of its contribution to the hash of
 // the state, "l" and two texts.
 func sumOf(encoded []byte, index uint64) uint64 {
-	b := AppendText(append(make([]byte, 0, len(encoded)+32), 'l'), encoded)
-	return xxhash.Sum64(AppendText(b, binary.AppendUvarint(nil, index)))
+	b := encoding.AppendPrefixed(append(make([]byte, 0, len(encoded)+32), 'l'), encoded)
+	return xxhash.Sum64(encoding.AppendPrefixed(b, binary.AppendUvarint(nil, index)))
 }
 
 // Store holds the dead letters. Changes must come from one goroutine; reading is safe for
@@ -250,7 +243,7 @@ func (s *Store) change(index uint64, op byte, body []byte) (added []*item, n int
 		if op == opPut {
 			put = append(put, r.item(body, index))
 		} else {
-			ids = append(ids, string(r.text()))
+			ids = append(ids, string(r.Prefixed()))
 		}
 	}
 	if err := r.error(); err != nil {

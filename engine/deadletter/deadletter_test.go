@@ -15,7 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/internal/frame"
 	"spoor/internal/vfs"
+	"spoor/segment/encoding"
 )
 
 func deadLetter(r *rand.Rand, id int, at int64) *Letter {
@@ -27,7 +29,7 @@ func all(t testing.TB, s *Store) (out []Letter) {
 	return out
 }
 
-func load(t testing.TB, fsys vfs.FS, f File) *Store {
+func load(t testing.TB, fsys vfs.FS, f frame.File) *Store {
 	s, err := Load(fsys, "d", f)
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
@@ -42,7 +44,7 @@ func TestTheStoreEqualsANaiveOneThroughCheckpointsAndRestarts(t *testing.T) {
 		fsys := vfs.NewMem()
 		require.NoError(t, fsys.MkdirAll("d"))
 		s := New()
-		file := File{}
+		file := frame.File{}
 		files := 0
 		var want []Letter
 		var log [][]byte // entries; which of them the file has is not known to who replays
@@ -60,7 +62,7 @@ func TestTheStoreEqualsANaiveOneThroughCheckpointsAndRestarts(t *testing.T) {
 				id := r.Intn(400)
 				at := slices.IndexFunc(want, func(l Letter) bool { return l.ID == fmt.Sprint("id", id) })
 				if op == opRemove {
-					body = AppendText(body, fmt.Sprint("id", id))
+					body = encoding.AppendPrefixed(body, fmt.Sprint("id", id))
 					if at >= 0 {
 						want = slices.Delete(want, at, at+1)
 					}
@@ -139,7 +141,7 @@ func TestLettersAreListedInPagesAndCounted(t *testing.T) {
 	}
 	f := Filter{Name: "e1", Reason: "r0", From: 50, To: 250}
 	var want, got []string
-	mem, file := vfs.NewMem(), File{}
+	mem, file := vfs.NewMem(), frame.File{}
 	require.NoError(t, mem.MkdirAll("d"))
 	_, err := s.Save(mem, "d", file, func() string { return "x" })
 	require.NoError(t, err)
@@ -191,7 +193,7 @@ func TestAFailedCheckpointLosesNothing(t *testing.T) {
 		require.NoError(t, err)
 	}
 	put(1)
-	file, err := s.Save(mem, "d", File{}, func() string { return "1.letters" })
+	file, err := s.Save(mem, "d", frame.File{}, func() string { return "1.letters" })
 	require.NoError(t, err)
 	put(2)
 	_, err = s.Save(mem, "nowhere", file, func() string { return "2.letters" })
@@ -210,8 +212,8 @@ func FuzzLoad(f *testing.F) {
 	_ = mem.MkdirAll("d")
 	s := New()
 	_, _ = s.Put(1, Append(AppendBounds(nil, Bounds{Bytes: MaxBytes}), deadLetter(r, 1, 1)))
-	file, _ := s.Save(mem, "d", File{}, func() string { return "x" })
-	_, _ = s.Remove(2, AppendText(AppendBounds(nil, Bounds{Bytes: MaxBytes}), "id1"))
+	file, _ := s.Save(mem, "d", frame.File{}, func() string { return "x" })
+	_, _ = s.Remove(2, encoding.AppendPrefixed(AppendBounds(nil, Bounds{Bytes: MaxBytes}), "id1"))
 	_, _ = s.Save(mem, "d", file, func() string { return "x" })
 	b, _ := vfs.ReadFile(mem, "d/x")
 	f.Add(b)
@@ -220,10 +222,10 @@ func FuzzLoad(f *testing.F) {
 		mem := vfs.NewMem()
 		require.NoError(t, mem.MkdirAll("d"))
 		require.NoError(t, vfs.WriteFileAtomic(mem, "d/x", b))
-		if s, err := Load(mem, "d", File{"x", int64(len(b))}); err == nil {
+		if s, err := Load(mem, "d", frame.File{Name: "x", Bytes: int64(len(b))}); err == nil {
 			before := all(t, s)
 			s.rewrite = true
-			f, err := s.Save(mem, "d", File{"x", int64(len(b))}, func() string { return "y" })
+			f, err := s.Save(mem, "d", frame.File{Name: "x", Bytes: int64(len(b))}, func() string { return "y" })
 			require.NoError(t, err)
 			require.Equal(t, before, all(t, s))
 			s.Close()
@@ -249,9 +251,9 @@ func TestTheFormatOfTheFileNeverChanges(t *testing.T) {
 	one := &Letter{ID: "a", Name: "buy", Source: "web", Reason: "r", Message: "m", Path: "p", Version: 2, Received: 1000, Event: []byte(`{}`)}
 	_, err := s.Put(7, Append(b, one))
 	require.NoError(t, err)
-	file, err := s.Save(mem, "d", File{}, func() string { return "x" })
+	file, err := s.Save(mem, "d", frame.File{}, func() string { return "x" })
 	require.NoError(t, err)
-	_, err = s.Remove(9, AppendText(b, "a"))
+	_, err = s.Remove(9, encoding.AppendPrefixed(b, "a"))
 	require.NoError(t, err)
 	file, err = s.Save(mem, "d", file, func() string { return "y" })
 	require.NoError(t, err)
@@ -273,21 +275,21 @@ func TestAFileWithAllLettersInOneOperationIsRead(t *testing.T) {
 	require.NoError(t, mem.MkdirAll("d"))
 	require.NoError(t, vfs.WriteFileAtomic(mem, "d/x", data))
 	want := Letter{ID: "a", Name: "buy", Source: "web", Reason: "r", Message: "m", Path: "p", Version: 2, Received: 1000, Event: []byte(`{}`), Index: 7}
-	first := load(t, mem, File{"x", fileHead + frameHead + 26}) // without the removal
+	first := load(t, mem, frame.File{Name: "x", Bytes: frame.HeaderBytes + frame.HeadBytes + 26}) // without the removal
 	require.Equal(t, []Letter{want}, all(t, first))
-	require.Empty(t, all(t, load(t, mem, File{"x", int64(len(data))})))
+	require.Empty(t, all(t, load(t, mem, frame.File{Name: "x", Bytes: int64(len(data))})))
 	_, err = first.Put(8, Append(AppendBounds(nil, Bounds{Bytes: MaxBytes}), deadLetter(rand.New(rand.NewSource(1)), 2, 2)))
 	require.NoError(t, err)
-	f, err := first.Save(mem, "d", File{"x", fileHead + frameHead + 26}, func() string { return "y" })
+	f, err := first.Save(mem, "d", frame.File{Name: "x", Bytes: frame.HeaderBytes + frame.HeadBytes + 26}, func() string { return "y" })
 	require.NoError(t, err)
 	require.Equal(t, "x", f.Name, "it goes on")
 	require.Equal(t, all(t, first), all(t, load(t, mem, f)))
 }
 
 // manyDeadLetters is a store of n letters of 1 KB, of which a file has all.
-func manyDeadLetters(t testing.TB, fsys vfs.FS, n int) (*Store, File) {
+func manyDeadLetters(t testing.TB, fsys vfs.FS, n int) (*Store, frame.File) {
 	s := New()
-	f := File{}
+	f := frame.File{}
 	files := 0
 	t.Cleanup(s.Close)
 	for i := 0; i < n; {

@@ -4,49 +4,37 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"maps"
 	"math"
 	"path"
 	"slices"
 
+	"spoor/internal/frame"
 	"spoor/internal/vfs"
+	"spoor/segment/encoding"
 )
 
-// The file consists of a header and frames. Each checkpoint with changes appends a frame. When the
-// appended data outgrows the rest, the file is rewritten:
+// The file is a frame.Journal. Each checkpoint with changes appends a frame. When the appended data outgrows the rest, the file is
+// rewritten:
 //
-//	"SPOORLET" | version u32 | frames
-//	frame: length u32 | CRC32C of the body u32 | body
 //	body:  operations: kind u8 | uvarint log index | uvarint length | bytes
 //
 // For kinds 1 and 2, the bytes are the body of the log entry that stored or deleted dead letters. A
 // rewritten file contains what is left of each entry, with bounds that let nothing expire, and an
 // empty deletion if the last entry left nothing. Kind 3, which is only read, contains all dead
 // letters with their log index; it is always the first in a file.
-const (
-	fileMagic   = "SPOORLET"
-	fileVersion = 1
-	fileHead    = 12
-	frameHead   = 8
+var format = frame.Journal{Magic: "SPOORLET", Version: 1}
 
+const (
 	minJournal = 1 << 20 // operations are kept up to this size even if there are few dead letters
 	frameBytes = 1 << 20 // approximate size of a frame in a rewritten file
 	// Suffix is the file name suffix.
 	Suffix = ".letters"
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // ErrFile is wrapped if the file is invalid.
 var ErrFile = errors.New("invalid file of dead letters")
-
-// File names the current file and how many of its bytes are valid.
-type File struct {
-	Name  string `json:"name"`
-	Bytes int64  `json:"bytes"`
-}
 
 // journal holds what the file does not have yet.
 type journal struct {
@@ -67,7 +55,7 @@ type fresh struct {
 func (s *Store) note(index uint64, op byte, body []byte, added []*item) {
 	before := len(s.ops)
 	s.ops = binary.AppendUvarint(append(s.ops, op), index)
-	s.ops = AppendText(s.ops, body)
+	s.ops = encoding.AppendPrefixed(s.ops, body)
 	s.behind += int64(len(s.ops) - before)
 	start := int64(len(s.ops) - len(body))
 	if len(added) > 0 {
@@ -90,7 +78,7 @@ func (s *Store) Waiting() int {
 // Save makes all changes durable and returns the current file. newName returns the name of a
 // rewritten file; the caller deletes the old one when nothing names it any more. Calls must not
 // overlap. After an error, the next call rewrites the file.
-func (s *Store) Save(fsys vfs.FS, dir string, old File, newName func() string) (File, error) {
+func (s *Store) Save(fsys vfs.FS, dir string, old frame.File, newName func() string) (frame.File, error) {
 	s.mu.Lock()
 	if len(s.ops) == 0 && !s.rewrite {
 		s.mu.Unlock()
@@ -108,13 +96,13 @@ func (s *Store) Save(fsys vfs.FS, dir string, old File, newName func() string) (
 	s.ops, s.rewrite = nil, false
 	s.mu.Unlock()
 
-	var f File
+	var f frame.File
 	var err error
 	if whole {
 		f, err = s.saveWhole(fsys, dir, newName(), r, last)
 		r.close()
 	} else {
-		f, err = appendFrame(fsys, dir, old, frame(ops))
+		f, err = old.Append(fsys, dir, ops)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,7 +112,7 @@ func (s *Store) Save(fsys vfs.FS, dir string, old File, newName func() string) (
 	}
 	if !whole {
 		for it, w := range waited {
-			it.place = old.Bytes + frameHead + w.at
+			it.place = old.Bytes + frame.HeadBytes + w.at
 		}
 	}
 	for it := range waited {
@@ -134,8 +122,8 @@ func (s *Store) Save(fsys vfs.FS, dir string, old File, newName func() string) (
 }
 
 // saveWhole writes the dead letters of r to a new file, which becomes the file of the store.
-func (s *Store) saveWhole(fsys vfs.FS, dir, name string, r *reading, last uint64) (File, error) {
-	f := File{Name: name}
+func (s *Store) saveWhole(fsys vfs.FS, dir, name string, r *reading, last uint64) (frame.File, error) {
+	f := frame.File{Name: name}
 	places := make([]int64, len(r.places))
 	full := path.Join(dir, name)
 	err := vfs.WriteAtomic(fsys, full, func(w io.Writer) (err error) {
@@ -167,7 +155,7 @@ func writeWhole(w io.Writer, r *reading, places []int64, last uint64) (written i
 		_, err := w.Write(b)
 		return err
 	}
-	if err := put(binary.LittleEndian.AppendUint32([]byte(fileMagic), fileVersion)); err != nil {
+	if err := put(format.Header()); err != nil {
 		return 0, err
 	}
 	all := Bounds{Bytes: MaxBytes, Oldest: math.MinInt64}
@@ -184,49 +172,29 @@ func writeWhole(w io.Writer, r *reading, places []int64, last uint64) (written i
 			places[i] = int64(len(body))
 			body = append(body, b...)
 		}
-		ops = AppendText(binary.AppendUvarint(append(ops, opPut), index), body)
-		start := written + frameHead + int64(len(ops)-len(body))
+		ops = encoding.AppendPrefixed(binary.AppendUvarint(append(ops, opPut), index), body)
+		start := written + frame.HeadBytes + int64(len(ops)-len(body))
 		for ; first < i; first++ {
 			places[first] += start
 		}
 		if len(ops) >= frameBytes {
-			if err := put(frame(ops)); err != nil {
+			if err := put(frame.Append(nil, ops)); err != nil {
 				return 0, err
 			}
 			ops = ops[:0]
 		}
 	}
 	if index < last {
-		ops = AppendText(binary.AppendUvarint(append(ops, opRemove), last), AppendBounds(nil, all))
+		ops = encoding.AppendPrefixed(binary.AppendUvarint(append(ops, opRemove), last), AppendBounds(nil, all))
 	}
 	if len(ops) > 0 {
-		err = put(frame(ops))
+		err = put(frame.Append(nil, ops))
 	}
 	return written, err
 }
 
-// frame adds the header of a frame.
-func frame(ops []byte) []byte {
-	b := binary.LittleEndian.AppendUint32(make([]byte, 0, frameHead+len(ops)), uint32(len(ops)))
-	return append(binary.LittleEndian.AppendUint32(b, crc32.Checksum(ops, castagnoli)), ops...)
-}
-
-func appendFrame(fsys vfs.FS, dir string, old File, frame []byte) (File, error) {
-	f, err := fsys.OpenReadWrite(path.Join(dir, old.Name))
-	if err != nil {
-		return old, err
-	}
-	if _, err = f.WriteAt(frame, old.Bytes); err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	return File{old.Name, old.Bytes + int64(len(frame))}, err
-}
-
 // Load reads a file in dir completely and keeps it open until Close.
-func Load(fsys vfs.FS, dir string, f File) (*Store, error) {
+func Load(fsys vfs.FS, dir string, f frame.File) (*Store, error) {
 	h, err := fsys.Open(path.Join(dir, f.Name))
 	if err != nil {
 		return nil, fmt.Errorf("read dead letters: %w", err)
@@ -248,51 +216,11 @@ func Check(file io.ReaderAt, n int64) error {
 	return nil
 }
 
-// read reads a file frame by frame.
+// read reads the first bytes of a file.
 func (s *Store) read(file io.ReaderAt, size int64) error {
-	at := int64(0)
-	var buf []byte
-	next := func(n int64) ([]byte, error) {
-		if n > size-at {
-			return nil, fmt.Errorf("%d bytes are missing at byte %d", n-(size-at), at)
-		}
-		buf = slices.Grow(buf[:0], int(n))[:n]
-		if got, err := file.ReadAt(buf, at); got < len(buf) {
-			return nil, fmt.Errorf("%d of %d bytes at byte %d: %w", got, n, at, err)
-		}
-		at += n
-		return buf, nil
-	}
-	head, err := next(fileHead)
-	switch {
-	case err != nil:
-		return err
-	case string(head[:8]) != fileMagic:
-		return fmt.Errorf("it does not start with %s", fileMagic)
-	}
-	if v := binary.LittleEndian.Uint32(head[8:]); v != fileVersion {
-		return fmt.Errorf("unsupported version %d, this program reads version %d", v, fileVersion)
-	}
-	for at < size {
-		head, err := next(frameHead)
-		if err != nil {
-			return err
-		}
-		n, sum := int64(binary.LittleEndian.Uint32(head)), binary.LittleEndian.Uint32(head[4:])
-		start := at
-		body, err := next(n)
-		if err != nil {
-			return err
-		}
-		if crc32.Checksum(body, castagnoli) != sum {
-			return fmt.Errorf("checksum mismatch in a frame of %d bytes at byte %d", n, start)
-		}
-		if err := s.operations(body, start); err != nil {
-			return err
-		}
-	}
+	err := format.Each(file, size, s.operations)
 	s.behind = max(0, size-s.bytes)
-	return nil
+	return err
 }
 
 // operations applies the operations of a frame body, which starts at a byte of the file.
@@ -301,7 +229,7 @@ func (s *Store) operations(b []byte, at int64) error {
 	for r.more() {
 		op := r.Byte()
 		index := r.Uvarint()
-		body := r.text()
+		body := r.Prefixed()
 		if err := r.error(); err != nil {
 			return err
 		}

@@ -1,12 +1,12 @@
 package person
 
 import (
-	"encoding/binary"
 	"fmt"
 	"runtime"
 	"testing"
 
 	"spoor/engine/event"
+	"spoor/internal/frame"
 	"spoor/segment/batch"
 )
 
@@ -69,8 +69,8 @@ func BenchmarkLoadTheFile(b *testing.B) {
 	s.Take()
 	s.rewrite, s.dirty = true, true
 	body := s.Take().body
-	file := binary.LittleEndian.AppendUint32([]byte(traitFileMagic), traitFileVersion)
-	file = append(file, frameOf(body)...)
+	file := traitFormat.Header()
+	file = frame.Append(file, body)
 	for b.Loop() {
 		if _, err := LoadTraits(file, benchPersons); err != nil {
 			b.Fatal(err)

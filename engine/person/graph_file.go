@@ -1,16 +1,15 @@
 package person
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
+
+	"spoor/internal/frame"
 )
 
-// The identity file consists of a header and a frame for each checkpoint with changes:
-//
-//	"SPOORIDN" | version u32 | frames
-//	frame: length u32 | CRC32C of the operations u32 | operations
+// The identity file is a frame.Journal with a frame of operations for each checkpoint with changes.
 //
 // Operations are the ids that caused a change; replaying them in order restores the state. An
 // operation is
@@ -35,32 +34,10 @@ const (
 	opAllowForeign = 4
 	opUnlink       = 5
 	opRelink       = 6
-
-	frameHead = 8
-
-	fileMagic   = "SPOORIDN"
-	fileVersion = 1
 )
 
-// GraphFileHeader returns the header of an identity file.
-func GraphFileHeader() []byte {
-	return binary.LittleEndian.AppendUint32([]byte(fileMagic), fileVersion)
-}
-
-// frames returns the content after the header.
-func frames(b []byte) ([]byte, error) {
-	head := GraphFileHeader()
-	if len(b) < len(head) || string(b[:len(fileMagic)]) != fileMagic {
-		return nil, fmt.Errorf("%w: it does not start with %s", ErrGraphFile, fileMagic)
-	}
-	if v := binary.LittleEndian.Uint32(b[len(fileMagic):]); v != fileVersion {
-		return nil, fmt.Errorf("%w: unsupported version %d, this program reads version %d", ErrGraphFile, v,
-			fileVersion)
-	}
-	return b[len(head):], nil
-}
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+// GraphFormat is the format of the identity file.
+var GraphFormat = frame.Journal{Magic: "SPOORIDN", Version: 1}
 
 // ErrGraphFile is wrapped if the file is invalid.
 var ErrGraphFile = errors.New("invalid identity file")
@@ -111,38 +88,17 @@ func (x *Graph) Take() []byte {
 // Back returns operations that could not be written. The caller holds the lock.
 func (x *Graph) Back(ops []byte) { x.pending = append(ops, x.pending...) }
 
-// GraphFileFrame encodes a frame.
-func GraphFileFrame(ops []byte) []byte {
-	b := binary.LittleEndian.AppendUint32(make([]byte, 0, frameHead+len(ops)), uint32(len(ops)))
-	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(ops, castagnoli))
-	return append(b, ops...)
-}
-
 // Load replays an identity file.
 func (x *Graph) Load(b []byte) error {
 	return eachFrame(b, func(ops []byte) error { return x.replay(ops, nil) })
 }
 
 func eachFrame(b []byte, f func(ops []byte) error) error {
-	b, err := frames(b)
-	if err != nil {
-		return err
+	err := GraphFormat.Each(bytes.NewReader(b), int64(len(b)), func(ops []byte, _ int64) error { return f(ops) })
+	if err != nil && !errors.Is(err, ErrGraphFile) {
+		return fmt.Errorf("%w: %w", ErrGraphFile, err)
 	}
-	for len(b) > 0 {
-		if len(b) < frameHead {
-			return fmt.Errorf("%w: %d bytes remain", ErrGraphFile, len(b))
-		}
-		n := int(binary.LittleEndian.Uint32(b))
-		if n > len(b)-frameHead || crc32.Checksum(b[frameHead:frameHead+n],
-			castagnoli) != binary.LittleEndian.Uint32(b[4:]) {
-			return fmt.Errorf("%w: checksum mismatch in a frame of %d bytes", ErrGraphFile, n)
-		}
-		if err := f(b[frameHead : frameHead+n]); err != nil {
-			return err
-		}
-		b = b[frameHead+n:]
-	}
-	return nil
+	return err
 }
 
 // resolved is called for each replayed operation with its bytes and, if it has ids, what they
@@ -258,7 +214,7 @@ func RewriteGraphFile(b []byte) ([]byte, error) {
 		return nil, err
 	}
 	x := NewGraph(nil)
-	out, ops := GraphFileHeader(), []byte(nil)
+	out, ops := GraphFormat.Header(), []byte(nil)
 	write := func(op, userID, anonID []byte, user, anon uint32) {
 		erasedUser := userID != nil && len(final.users.Text(user)) == 0
 		erasedAnon := anonID != nil && len(final.anons.Text(anon)) == 0
@@ -274,10 +230,10 @@ func RewriteGraphFile(b []byte) ([]byte, error) {
 		}
 		ops = appendIDs(ops, userID, anonID)
 	}
-	err := eachFrame(b, func(frame []byte) error {
+	err := eachFrame(b, func(stored []byte) error {
 		ops = ops[:0]
-		err := x.replay(frame, write)
-		out = append(out, GraphFileFrame(ops)...)
+		err := x.replay(stored, write)
+		out = frame.Append(out, ops)
 		return err
 	})
 	return out, err

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"spoor/internal/frame"
 )
 
 var secret = []byte("0123456789abcdef")
@@ -25,7 +27,7 @@ func state(x *Graph) (out []string) {
 // random makes a history of frames and tells which ids were erased and did not come again.
 func random(r *rand.Rand) (x *Graph, file []byte, gone map[string]bool) {
 	x, gone = NewGraph(secret), map[string]bool{}
-	file = GraphFileHeader()
+	file = GraphFormat.Header()
 	id := func(kind string) []byte { return fmt.Appendf(nil, "%s-%d-id", kind, r.IntN(12)) }
 	for range 1 + r.IntN(6) {
 		for range r.IntN(30) {
@@ -59,7 +61,7 @@ func random(r *rand.Rand) (x *Graph, file []byte, gone map[string]bool) {
 				}
 			}
 		}
-		file = append(file, GraphFileFrame(x.Take())...)
+		file = frame.Append(file, x.Take())
 	}
 	delete(gone, "")
 	return x, file, gone
@@ -113,8 +115,8 @@ func TestIdsThatAnotherStoreRefusedAreRefusedUntilTheyAreAllowed(t *testing.T) {
 	before.Erase([]byte("nobody"), Person)
 
 	x := NewGraph(secret)
-	file := GraphFileHeader()
-	checkpoint := func() { file = append(file, GraphFileFrame(x.Take())...) }
+	file := GraphFormat.Header()
+	checkpoint := func() { file = frame.Append(file, x.Take()) }
 	for range 2 { // taken over twice is taken over once
 		for _, r := range before.Refusals() {
 			read, rest, err := ReadRefusedIDs(AppendRefusedIDs(nil, &r))
@@ -165,14 +167,14 @@ func TestIdsThatAnotherStoreRefusedAreRefusedUntilTheyAreAllowed(t *testing.T) {
 }
 
 func FuzzLoad(f *testing.F) {
-	f.Add(append(GraphFileHeader(), GraphFileFrame(AppendRefusedIDs([]byte{0, 0, opRefuse}, &RefusedIDs{Secret: secret, Hashes: [][hashBytes]byte{{1}}}))...))
+	f.Add(frame.Append(GraphFormat.Header(), AppendRefusedIDs([]byte{0, 0, opRefuse}, &RefusedIDs{Secret: secret, Hashes: [][hashBytes]byte{{1}}})))
 	for seed := range uint64(20) {
 		_, file, _ := random(rand.New(rand.NewPCG(seed, 2)))
 		f.Add(file)
 	}
 	f.Fuzz(func(t *testing.T, ops []byte) {
 		_ = NewGraph(secret).Load(ops) // as a file: its sums will not fit
-		file := append(GraphFileHeader(), GraphFileFrame(ops)...)
+		file := frame.Append(GraphFormat.Header(), ops)
 		x := NewGraph(secret)
 		if x.Load(file) != nil {
 			return

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"spoor/engine/event"
+	"spoor/segment/encoding"
 )
 
 // IdentifyCall is an identify call in a log entry.
@@ -24,50 +25,47 @@ var ErrIdentifyCall = errors.New("invalid identify calls")
 //
 // A text is a uvarint length and its bytes. Absent ids are empty.
 func AppendIdentifyCall(dst []byte, c *IdentifyCall) []byte {
-	dst = appendText(appendText(dst, c.UserID), c.AnonymousID)
+	dst = encoding.AppendPrefixed(encoding.AppendPrefixed(dst, c.UserID), c.AnonymousID)
 	dst = binary.AppendUvarint(binary.AppendVarint(dst, c.Time), uint64(len(c.Traits)))
 	for i := range c.Traits {
-		dst = appendText(dst, []byte(c.Traits[i].Path))
-		dst = appendText(dst, appendValue(nil, &c.Traits[i]))
+		dst = encoding.AppendPrefixed(dst, []byte(c.Traits[i].Path))
+		dst = encoding.AppendPrefixed(dst, appendValue(nil, &c.Traits[i]))
 	}
 	return dst
 }
 
 // ReadIdentifyCalls decodes the calls of a log entry. They share memory with body.
 func ReadIdentifyCalls(body []byte) ([]IdentifyCall, error) {
-	r := reader{b: body}
+	r := encoding.NewLane(body)
 	var calls []IdentifyCall
-	for len(r.b) > 0 {
-		c := IdentifyCall{UserID: r.text(), AnonymousID: r.text(), Time: r.varint()}
+	for len(r.Rest()) > 0 {
+		c := IdentifyCall{UserID: r.Prefixed(), AnonymousID: r.Prefixed(), Time: r.Varint()}
 		if len(c.UserID) == 0 {
 			c.UserID = nil
 		}
 		if len(c.AnonymousID) == 0 {
 			c.AnonymousID = nil
 		}
-		for range r.count() {
-			path, value := r.text(), r.text()
+		for range r.Count(len(r.Rest())) {
+			path, value := r.Prefixed(), r.Prefixed()
 			l, ok := leafOf(string(path), value)
 			if !ok {
-				r.fail("a value of %d bytes has an unknown kind", len(value))
+				r.Failf("a value of %d bytes has an unknown kind", len(value))
 			}
-			if r.err != nil {
+			if r.Err() != nil {
 				break
 			}
 			c.Traits = append(c.Traits, l)
 		}
 		if c.UserID == nil && c.AnonymousID == nil {
-			r.fail("a call without ids")
+			r.Failf("a call without ids")
 		}
-		if r.err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrIdentifyCall, r.err)
+		if r.Err() != nil {
+			return nil, fmt.Errorf("%w: %w", ErrIdentifyCall, r.Err())
 		}
 		if calls = append(calls, c); len(calls) > MaxIdentifyCalls {
 			return nil, fmt.Errorf("%w: more than %d calls", ErrIdentifyCall, MaxIdentifyCalls)
 		}
-	}
-	if r.err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrIdentifyCall, r.err)
 	}
 	return calls, nil
 }

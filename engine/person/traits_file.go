@@ -4,21 +4,18 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"math"
-	"path"
 
 	"spoor/engine/event"
+	"spoor/internal/frame"
 	"spoor/internal/vfs"
 	"spoor/segment/batch"
+	"spoor/segment/encoding"
 )
 
-// The file consists of a header and frames. Each checkpoint with changes appends a frame. When the
-// appended data outgrows the initial size, or a person was deleted, the file is rewritten from the
-// columns:
+// The file is a frame.Journal. Each checkpoint with changes appends a frame. When the appended data outgrows the initial size, or a
+// person was deleted, the file is rewritten from the columns:
 //
-//	"SPOORTRT" | version u32 | frames
-//	frame: length u32 | CRC32C of the body u32 | body
 //	body:  uvarint log index | operations
 //
 // Operations consist of numbers (uvarint) and texts (uvarint length and bytes). Paths, values and
@@ -29,12 +26,9 @@ import (
 //	3 from, to                                                    merge of two persons
 //	4 n, n x value text; n, n x (time (varint), seq)              all values and stamps
 //	5 path, n, n x (gap to the previous person, value, stamp)     a whole column
-const (
-	traitFileMagic   = "SPOORTRT"
-	traitFileVersion = 1
-	fileHead         = 12
-	traitFrameHead   = 8
+var traitFormat = frame.Journal{Magic: "SPOORTRT", Version: 1}
 
+const (
 	opPath   = 1
 	opSet    = 2
 	opJoin   = 3
@@ -47,17 +41,8 @@ const (
 	TraitFileSuffix = ".traits"
 )
 
-var traitCastagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // ErrTraitFile is wrapped if the file is invalid.
 var ErrTraitFile = errors.New("invalid file of traits")
-
-// TraitFile names the current file and how many of its bytes are valid. Leftovers of a crash after
-// them are overwritten.
-type TraitFile struct {
-	Name  string `json:"name"`
-	Bytes int64  `json:"bytes"`
-}
 
 // journal holds what the file does not have yet.
 type journal struct {
@@ -113,38 +98,18 @@ func (s *TraitStore) Back(c *TraitChange) {
 
 // Write makes a change durable. newName returns the name of a rewritten file; the caller deletes
 // the old one when nothing names it any more.
-func (c *TraitChange) Write(fsys vfs.FS, dir string, old TraitFile, newName func() string) (TraitFile, error) {
-	frame := frameOf(c.body)
+func (c *TraitChange) Write(fsys vfs.FS, dir string, old frame.File, newName func() string) (frame.File, error) {
+	var f frame.File
+	var err error
 	if c.whole || old.Name == "" {
-		b := binary.LittleEndian.AppendUint32([]byte(traitFileMagic), traitFileVersion)
-		b = append(b, frame...)
-		f := TraitFile{newName(), int64(len(b))}
-		if err := vfs.WriteFileAtomic(fsys, path.Join(dir, f.Name), b); err != nil {
-			return old, fmt.Errorf("write traits: %w", err)
-		}
-		return f, nil
-	}
-	f, err := fsys.OpenReadWrite(path.Join(dir, old.Name))
-	if err != nil {
-		return old, fmt.Errorf("write traits: %w", err)
-	}
-	_, err = f.WriteAt(frame, old.Bytes)
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
+		f, err = traitFormat.Create(fsys, dir, newName(), c.body)
+	} else {
+		f, err = old.Append(fsys, dir, c.body)
 	}
 	if err != nil {
 		return old, fmt.Errorf("write traits: %w", err)
 	}
-	return TraitFile{old.Name, old.Bytes + int64(len(frame))}, nil
-}
-
-func frameOf(body []byte) []byte {
-	b := binary.LittleEndian.AppendUint32(make([]byte, 0, traitFrameHead+len(body)), uint32(len(body)))
-	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(body, traitCastagnoli))
-	return append(b, body...)
+	return f, nil
 }
 
 // logSet records the traits set by a call.
@@ -152,7 +117,7 @@ func (s *TraitStore) logSet(person uint32, st stamp, leaves []event.Leaf) {
 	before := len(s.ops)
 	for i := range leaves {
 		if c := s.byPath[leaves[i].Path]; !c.logged {
-			s.ops = appendText(append(s.ops, opPath), []byte(c.path))
+			s.ops = encoding.AppendPrefixed(append(s.ops, opPath), []byte(c.path))
 			c.logged = true
 		}
 	}
@@ -161,7 +126,7 @@ func (s *TraitStore) logSet(person uint32, st stamp, leaves []event.Leaf) {
 	s.ops = binary.AppendUvarint(s.ops, uint64(len(leaves)))
 	for i := range leaves {
 		s.ops = binary.AppendUvarint(s.ops, uint64(s.byPath[leaves[i].Path].number))
-		s.ops = appendText(s.ops, appendValue(nil, &leaves[i]))
+		s.ops = encoding.AppendPrefixed(s.ops, appendValue(nil, &leaves[i]))
 	}
 	s.behind += int64(len(s.ops) - before)
 	s.dirty = true
@@ -171,10 +136,6 @@ func (s *TraitStore) logJoin(from, to uint32) {
 	s.ops = binary.AppendUvarint(binary.AppendUvarint(append(s.ops, opJoin), uint64(from)), uint64(to))
 	s.behind += 8
 	s.dirty = true
-}
-
-func appendText(dst, text []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
 }
 
 // compact drops unused values, renumbers the others, and appends everything as operations.
@@ -191,7 +152,7 @@ func (s *TraitStore) compact(dst []byte) []byte {
 		}
 		n := s.column(c.path)
 		n.logged = true
-		dst = appendText(append(dst, opPath), []byte(c.path))
+		dst = encoding.AppendPrefixed(append(dst, opPath), []byte(c.path))
 		columns = binary.AppendUvarint(append(columns, opColumn), uint64(n.number))
 		columns = binary.AppendUvarint(columns, uint64(c.live))
 		last := uint32(0)
@@ -214,7 +175,7 @@ func (s *TraitStore) compact(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(append(dst, opTables), uint64(s.values.Len()))
 	for v := range s.values.Len() {
-		dst = appendText(dst, s.values.Text(uint32(v)))
+		dst = encoding.AppendPrefixed(dst, s.values.Text(uint32(v)))
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.stamps)))
 	for _, st := range s.stamps {

@@ -1,137 +1,73 @@
 package person
 
 import (
-	"encoding/binary"
+	"bytes"
 	"fmt"
-	"hash/crc32"
 
 	"spoor/engine/event"
 	"spoor/index"
+	"spoor/segment/encoding"
 )
 
 // LoadTraits decodes a file. persons is the number of known persons. It does not keep b.
 func LoadTraits(b []byte, persons int) (*TraitStore, error) {
 	s := NewTraitStore()
-	if err := s.read(b, persons); err != nil {
+	err := traitFormat.Each(bytes.NewReader(b), int64(len(b)), func(body []byte, _ int64) error {
+		r := reader{Lane: encoding.NewLane(body), s: s, persons: uint64(persons)}
+		s.last = r.Uvarint()
+		for len(r.Rest()) > 0 {
+			r.op()
+		}
+		if r.whole {
+			s.base = int64(len(body))
+		} else {
+			s.behind += int64(len(body))
+		}
+		return r.Err()
+	})
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTraitFile, err)
 	}
 	return s, nil
 }
 
-func (s *TraitStore) read(b []byte, persons int) error {
-	if len(b) < fileHead || string(b[:8]) != traitFileMagic {
-		return fmt.Errorf("it does not start with %s", traitFileMagic)
-	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v != traitFileVersion {
-		return fmt.Errorf("unsupported version %d, this program reads version %d", v, traitFileVersion)
-	}
-	b = b[fileHead:]
-	for first := true; len(b) > 0; first = false {
-		if len(b) < traitFrameHead {
-			return fmt.Errorf("%d bytes remain", len(b))
-		}
-		n := int64(binary.LittleEndian.Uint32(b))
-		if n > int64(len(b)-traitFrameHead) || crc32.Checksum(b[traitFrameHead:traitFrameHead+n],
-			traitCastagnoli) != binary.LittleEndian.Uint32(b[4:]) {
-			return fmt.Errorf("checksum mismatch in a frame of %d bytes", n)
-		}
-		r := reader{s: s, b: b[traitFrameHead : traitFrameHead+n], persons: uint64(persons)}
-		s.last = r.uvarint()
-		for len(r.b) > 0 && r.err == nil {
-			r.op()
-		}
-		if r.err != nil {
-			return r.err
-		}
-		if first && r.whole {
-			s.base = n
-		} else {
-			s.behind += n
-		}
-		b = b[traitFrameHead+n:]
-	}
-	return nil
-}
-
 // reader applies operations. After an error it reads zeros.
 type reader struct {
+	*encoding.Lane
 	s       *TraitStore
-	b       []byte
 	persons uint64
 	whole   bool
-	err     error
-}
-
-func (r *reader) fail(format string, args ...any) {
-	if r.err == nil {
-		r.err = fmt.Errorf(format, args...)
-	}
-	r.b = nil
-}
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.fail("truncated or too long number")
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *reader) varint() int64 {
-	v, n := binary.Varint(r.b)
-	if n <= 0 {
-		r.fail("truncated or too long number")
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
 }
 
 // below reads a number that must be below a limit.
 func (r *reader) below(limit uint64, what string) uint64 {
-	v := r.uvarint()
-	if v >= limit && r.err == nil {
-		r.fail("%s %d, there are %d", what, v, limit)
+	v := r.Uvarint()
+	if v >= limit && r.Err() == nil {
+		r.Failf("%s %d, there are %d", what, v, limit)
 		return 0
 	}
 	return v
 }
 
-// count reads a number of items of at least one byte each.
-func (r *reader) count() int { return int(r.below(uint64(len(r.b))+1, "a count of")) }
-
-func (r *reader) text() []byte {
-	n := r.count()
-	if r.err != nil || n > len(r.b) {
-		r.fail("truncated text")
-		return nil
-	}
-	t := r.b[:n]
-	r.b = r.b[n:]
-	return t
-}
-
 func (r *reader) op() {
 	s := r.s
-	switch op := r.uvarint(); op {
+	switch op := r.Uvarint(); op {
 	case opPath:
-		text := r.text()
-		if r.err == nil && s.byPath[string(text)] != nil {
-			r.fail("duplicate path %q", text)
+		text := r.Prefixed()
+		if r.Err() == nil && s.byPath[string(text)] != nil {
+			r.Failf("duplicate path %q", text)
 		}
-		if r.err == nil {
+		if r.Err() == nil {
 			s.column(string(text)).logged = true
 		}
 	case opSet:
 		r.set()
 	case opJoin:
 		from, to := r.below(r.persons, "person"), r.below(r.persons, "person")
-		if r.err == nil && from == to {
-			r.fail("person %d merged into itself", from)
+		if r.Err() == nil && from == to {
+			r.Failf("person %d merged into itself", from)
 		}
-		if r.err == nil {
+		if r.Err() == nil {
 			s.join(uint32(from), uint32(to))
 		}
 	case opTables:
@@ -139,28 +75,28 @@ func (r *reader) op() {
 	case opColumn:
 		r.column()
 	default:
-		r.fail("unknown operation %d", op)
+		r.Failf("unknown operation %d", op)
 	}
 }
 
 func (r *reader) set() {
 	s := r.s
 	person := uint32(r.below(r.persons, "person"))
-	st := stamp{time: r.varint(), seq: r.uvarint()}
+	st := stamp{time: r.Varint(), seq: r.Uvarint()}
 	leaves := make([]event.Leaf, 0, 16)
-	for range r.count() {
-		number, value := r.below(uint64(len(s.columns)), "path"), r.text()
-		if r.err != nil {
+	for range r.Count(len(r.Rest())) {
+		number, value := r.below(uint64(len(s.columns)), "path"), r.Prefixed()
+		if r.Err() != nil {
 			return
 		}
 		l, ok := leafOf(s.columns[number].path, value)
 		if !ok {
-			r.fail("a value of %d bytes has an unknown kind", len(value))
+			r.Failf("a value of %d bytes has an unknown kind", len(value))
 			return
 		}
 		leaves = append(leaves, l)
 	}
-	if r.err != nil {
+	if r.Err() != nil {
 		return
 	}
 	ref := s.newStamp(st)
@@ -177,26 +113,26 @@ func (r *reader) set() {
 func (r *reader) tables() {
 	s := r.s
 	if s.values.Len() > 0 || len(s.stamps) > 0 {
-		r.fail("tables are only allowed at the start")
+		r.Failf("tables are only allowed at the start")
 		return
 	}
 	r.whole = true
-	for range r.count() {
-		t := r.text()
+	for range r.Count(len(r.Rest())) {
+		t := r.Prefixed()
 		if _, ok := leafOf("", t); !ok || len(t) > index.MaxStringBytes {
-			r.fail("a value of %d bytes has an unknown kind", len(t))
+			r.Failf("a value of %d bytes has an unknown kind", len(t))
 		}
-		if r.err != nil {
+		if r.Err() != nil {
 			return
 		}
 		if _, added := s.values.GetOrAdd(t); !added {
-			r.fail("duplicate value")
+			r.Failf("duplicate value")
 			return
 		}
 	}
-	for range r.count() {
-		st := stamp{time: r.varint(), seq: r.uvarint()}
-		if r.err != nil {
+	for range r.Count(len(r.Rest())) {
+		st := stamp{time: r.Varint(), seq: r.Uvarint()}
+		if r.Err() != nil {
 			return
 		}
 		s.stamps = append(s.stamps, st)
@@ -207,19 +143,19 @@ func (r *reader) column() {
 	s := r.s
 	number := r.below(uint64(len(s.columns)), "path")
 	person := uint64(0)
-	for i := range r.count() {
-		gap := r.uvarint()
+	for i := range r.Count(len(r.Rest())) {
+		gap := r.Uvarint()
 		value := r.below(uint64(s.values.Len()), "value")
 		ref := r.below(uint64(len(s.stamps)), "stamp")
-		if person += gap; r.err == nil && (i > 0 && gap == 0 || gap >= r.persons || person >= r.persons) {
-			r.fail("person %d of %d", person, r.persons)
+		if person += gap; r.Err() == nil && (i > 0 && gap == 0 || gap >= r.persons || person >= r.persons) {
+			r.Failf("person %d of %d", person, r.persons)
 		}
-		if r.err != nil {
+		if r.Err() != nil {
 			return
 		}
 		c := s.columns[number]
 		if c.get(uint32(person)).value != 0 {
-			r.fail("person %d has two values of %s", person, c.path)
+			r.Failf("person %d has two values of %s", person, c.path)
 			return
 		}
 		s.put(c, uint32(person), cell{uint32(value) + 1, uint32(ref)})

@@ -2,7 +2,6 @@ package person
 
 import (
 	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -14,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/engine/event"
+	"spoor/internal/frame"
 	"spoor/internal/vfs"
 )
 
@@ -29,7 +29,7 @@ func object(s *TraitStore, person uint32) string {
 }
 
 // saved writes what is new and returns the store as the next start reads it.
-func saved(t testing.TB, fsys vfs.FS, s *TraitStore, f *TraitFile) *TraitStore {
+func saved(t testing.TB, fsys vfs.FS, s *TraitStore, f *frame.File) *TraitStore {
 	t.Helper()
 	if c := s.Take(); c != nil {
 		var err error
@@ -58,7 +58,7 @@ func TestRandomCallsAndMergesAgreeWithAModelAndSurviveEveryCheckpoint(t *testing
 	objects := []string{`{"a":1}`, `{"a":{"b":1,"c":{"d":null}}}`, `{"a":{"b":"x"},"e":true}`, `{"e":[1,2]}`, `{"f":9007199254740993,"g":1e300}`, `{"a":"text","f":0.5}`, `{"a":{}}`}
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		fsys, file := vfs.NewMem(), TraitFile{}
+		fsys, file := vfs.NewMem(), frame.File{}
 		s := NewTraitStore()
 		type call struct {
 			person uint32
@@ -152,7 +152,7 @@ func TestWhoCameFirstKeepsWhatTheBoundsAllow(t *testing.T) {
 func TestWhatIsErasedIsInNoFile(t *testing.T) {
 	s := NewTraitStore()
 	fsys := vfs.NewMem()
-	file := TraitFile{}
+	file := frame.File{}
 	s.At(1)
 	s.Set(1, 1, 0, leaves(t, `{"secret-path":"secret-value"}`))
 	s.Set(2, 1, 0, leaves(t, `{"plan":"pro"}`))
@@ -169,7 +169,7 @@ func TestWhatIsErasedIsInNoFile(t *testing.T) {
 func TestAFileThatIsWrittenAnewStaysInBounds(t *testing.T) {
 	s := NewTraitStore()
 	fsys := vfs.NewMem()
-	file := TraitFile{}
+	file := frame.File{}
 	for i := range uint64(60_000) {
 		s.At(i + 1)
 		s.Set(uint32(i%50), int64(i), 0, leaves(t, fmt.Sprintf(`{"seen":"%020d"}`, i)))
@@ -216,8 +216,8 @@ func FuzzLoadingAnythingIsAnErrorAtMost(f *testing.F) {
 	s.rewrite, s.dirty = true, true
 	f.Add(s.Take().body)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		b := binary.LittleEndian.AppendUint32([]byte(traitFileMagic), traitFileVersion)
-		loaded, err := LoadTraits(append(b, frameOf(body)...), 100)
+		b := traitFormat.Header()
+		loaded, err := LoadTraits(frame.Append(b, body), 100)
 		if err != nil {
 			require.ErrorIs(t, err, ErrTraitFile)
 			return

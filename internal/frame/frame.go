@@ -1,7 +1,9 @@
-// Package frame adds a magic number, a version and a checksum to the content of a small file.
+// Package frame puts checksums around the content of files. It has three formats: Wrap for a small binary file, WrapLine for a
+// small file that operators can read, and Journal for a file that grows with each checkpoint.
 package frame
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -44,4 +46,15 @@ func Unwrap(b []byte, magic string, version uint32) (body []byte, err error) {
 		return nil, fmt.Errorf("the length or the checksum of %d bytes is wrong", len(body))
 	}
 	return body, nil
+}
+
+// WrapLine returns the checksum of a line in hexadecimal, a space, and the line.
+func WrapLine(line []byte) []byte {
+	return append(fmt.Appendf(nil, "%08x ", crc32.Checksum(line, castagnoli)), line...)
+}
+
+// UnwrapLine returns the line of WrapLine. ok is false if it is corrupt.
+func UnwrapLine(b []byte) (line []byte, ok bool) {
+	_, line, _ = bytes.Cut(b, []byte(" "))
+	return line, bytes.Equal(b, WrapLine(line))
 }

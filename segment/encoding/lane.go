@@ -1,7 +1,9 @@
 package encoding
 
 import (
+	"cmp"
 	"encoding/binary"
+	"fmt"
 	"math"
 )
 
@@ -157,18 +159,24 @@ type Lane struct {
 // NewLane returns a Lane that reads b.
 func NewLane(b []byte) *Lane { return &Lane{b: b} }
 
-// Err returns ErrCorrupt after a failed read.
+// Err returns the first error, which is ErrCorrupt after a failed read.
 func (l *Lane) Err() error { return l.err }
 
 // Rest returns the unread bytes.
 func (l *Lane) Rest() []byte { return l.b }
 
 func (l *Lane) fail() {
-	l.err, l.b = ErrCorrupt, nil
+	l.err, l.b = cmp.Or(l.err, ErrCorrupt), nil
 }
 
 // Fail makes this and all later reads fail. Callers use it for values that they know to be invalid.
 func (l *Lane) Fail() { l.fail() }
+
+// Failf is Fail with a reason, which Err returns unless there was an earlier error.
+func (l *Lane) Failf(format string, args ...any) {
+	l.err = cmp.Or(l.err, fmt.Errorf(format, args...))
+	l.fail()
+}
 
 // Uvarint reads an unsigned varint.
 func (l *Lane) Uvarint() uint64 {
@@ -222,6 +230,14 @@ func (l *Lane) Bytes(n int) []byte {
 	p := l.b[:n:n]
 	l.b = l.b[n:]
 	return p
+}
+
+// Prefixed reads what AppendPrefixed wrote. It shares memory with the input.
+func (l *Lane) Prefixed() []byte { return l.Bytes(l.Count(len(l.b))) }
+
+// AppendPrefixed appends the length of s as a uvarint, and s.
+func AppendPrefixed[S ~string | ~[]byte](dst []byte, s S) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
 // SkipConst skips a lane of which all values are v. It reads nothing of others.
