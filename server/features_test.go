@@ -101,7 +101,7 @@ func TestFeaturesAreCheckedAndKeepTheirHistory(t *testing.T) {
 	require.Equal(t, 404, n.do("GET", "/api/features/orders", nil).status)
 }
 
-func TestAPreviewShowsWhatPeopleWouldHave(t *testing.T) {
+func TestAPreviewShowsWhatPersonsWouldHave(t *testing.T) {
 	n := start(t, server.Options{})
 	for i := range 10 {
 		n.buy(fmt.Sprint("user", i), "10:00:00", []string{"eu", "eu", "us"}[i%3])

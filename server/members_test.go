@@ -256,7 +256,7 @@ func TestWhoCanDoWhat(t *testing.T) {
 	require.Equal(t, string(want), text, "who can do what has changed; if that is right, run this test with -update")
 }
 
-func TestACustomRoleSeesNumbersButNoPeople(t *testing.T) {
+func TestACustomRoleSeesNumbersButNoPersons(t *testing.T) {
 	n := start(t, server.Options{})
 	n.post("/api/events/batch", `[{"eventName":"buy","userId":"ada","properties":{"price":5,"email":"ada@shop.example","card":{"number":"4111"}},"context":{"country":"GB"}},
 		{"eventName":"buy","userId":"bob","properties":{"price":7,"email":"bob@shop.example"},"context":{"country":"GB"}}]`)

@@ -13,7 +13,7 @@ import (
 	"spoor/server/access/privacy"
 )
 
-func TestPeopleGetACopyOfTheirDataAndACertificateOfItsDeletion(t *testing.T) {
+func TestPersonsGetACopyOfTheirDataAndACertificateOfItsDeletion(t *testing.T) {
 	n := start(t, server.Options{})
 	events := []byte("[")
 	for i := range 1005 { // more than a page

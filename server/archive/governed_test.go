@@ -30,7 +30,7 @@ func (w *world) keys(prefix string) (out []string) {
 	return out
 }
 
-func (w *world) letter(id, user string) {
+func (w *world) deadLetter(id, user string) {
 	body := deadletter.Append(nil, &deadletter.Letter{ID: id, Name: "view", Reason: "schema_violation", Received: w.now.UnixMicro(), Event: []byte(`{"eventId":"` + id + `","eventName":"view","userId":"` + user + `"}`)})
 	w.apply(engine.DeadLettersEntry(deadletter.Bounds{Bytes: deadletter.MaxBytes}, body))
 }
@@ -53,12 +53,12 @@ func TestWhatGovernsTheStoreIsWrittenWhenItChanged(t *testing.T) {
 	w.apply(engine.PutEntry("query", "first", []byte(`{"query":"trend"}`)))
 	w.apply(engine.PutEntry("secret", "hash", []byte("very secret")))
 	w.apply(engine.PutEntry("node", "n1", []byte("{}")))
-	w.letter("dead-1", "u1")
+	w.deadLetter("dead-1", "u1")
 	w.at(1, 2)
 	w.round()
 	first := w.governance()
 	require.EqualValues(t, 2, first.Documents.Rows, "the query, and a notice that the secret is missing")
-	require.EqualValues(t, 1, first.Letters.Rows)
+	require.EqualValues(t, 1, first.DeadLetters.Rows)
 	require.Len(t, w.keys("governance/"), 3)
 	require.NotContains(t, w.everything(), "very secret")
 
@@ -68,22 +68,22 @@ func TestWhatGovernsTheStoreIsWrittenWhenItChanged(t *testing.T) {
 	require.Equal(t, first, w.governance(), "equal things are equal bytes, and not written again")
 
 	w.apply(engine.PutEntry("board", "b", []byte(`{"title":"B"}`)))
-	w.letter("dead-2", "u2")
+	w.deadLetter("dead-2", "u2")
 	w.now = w.now.Add(time.Minute)
 	w.round()
 	second := w.governance()
 	require.EqualValues(t, 3, second.Documents.Rows)
-	require.EqualValues(t, 1, second.Letters.Rows, "letters are stored, for they are written as a whole")
+	require.EqualValues(t, 1, second.DeadLetters.Rows, "letters are stored, for they are written as a whole")
 	require.Len(t, w.keys("governance/"), 3, "what was replaced is gone")
 	w.now = w.now.Add(time.Hour)
 	w.round()
-	require.EqualValues(t, 2, w.governance().Letters.Rows)
+	require.EqualValues(t, 2, w.governance().DeadLetters.Rows)
 }
 
 func TestWhomAnErasureTookIsRefusedByTheRawTierBeforeItsFilesAreWrittenAnew(t *testing.T) {
 	w := newWorld(t, directory(t))
 	w.fill(2, 200, 3)
-	w.letter("dead-1", "u1")
+	w.deadLetter("dead-1", "u1")
 	w.at(2, 2)
 	w.round()
 	w.erase(&erasure.Request{Kind: erasure.Person, User: "u1"}, func(_, line string) bool { return strings.Contains(line, `"userId":"u1"`) })
@@ -91,7 +91,7 @@ func TestWhomAnErasureTookIsRefusedByTheRawTierBeforeItsFilesAreWrittenAnew(t *t
 	w.round()
 	g := w.governance()
 	require.Positive(t, g.Refused.Rows)
-	require.Zero(t, g.Letters.Rows, "an erasure does not wait for the hour")
+	require.Zero(t, g.DeadLetters.Rows, "an erasure does not wait for the hour")
 	require.Contains(t, w.everything(), `"userId":"u1"`, "the files of events wait")
 	rebuilt := newWorld(t, directory(t))
 	rebuilt.store = w.store

@@ -18,24 +18,24 @@ import (
 	"spoor/server/core/store"
 )
 
-// lettersEvery is how often the file of dead letters is written if nothing was deleted, because it
+// deadLettersEvery is how often the file of dead letters is written if nothing was deleted, because it
 // is always written as a whole. Everything else is small and checked in every round: after a
 // deletion, a restored store must reject the deleted user.
-const lettersEvery = time.Hour
+const deadLettersEvery = time.Hour
 
 // Governance names the files with the settings for a restored store. See package metadata for their
 // content.
 type Governance struct {
-	Version   int                `json:"version"`
-	Documents Part               `json:"documents"`
-	Refused   Part               `json:"refused"`
-	Letters   Part               `json:"letters"`          // compressed with zstd
-	Deleted   Part               `json:"deleted,omitzero"` // eventIds; absent until something is deleted
-	Retention metadata.Retention `json:"retention"`
-	Through   uint64             `json:"through"`
-	Erasures  uint64             `json:"erasures"`
-	At        string             `json:"at"`
-	LettersAt string             `json:"lettersAt"`
+	Version       int                `json:"version"`
+	Documents     Part               `json:"documents"`
+	Refused       Part               `json:"refused"`
+	DeadLetters   Part               `json:"letters"`          // compressed with zstd
+	Deleted       Part               `json:"deleted,omitzero"` // eventIds; absent until something is deleted
+	Retention     metadata.Retention `json:"retention"`
+	Through       uint64             `json:"through"`
+	Erasures      uint64             `json:"erasures"`
+	At            string             `json:"at"`
+	DeadLettersAt string             `json:"lettersAt"`
 }
 
 // Part is a file of Governance or of a derived table.
@@ -51,11 +51,11 @@ type governed struct {
 	Governance
 	version string // of the object
 	// State of the store when it was written.
-	documents uint64
-	refused   int
-	letters   uint64
-	retention string
-	known     bool
+	documents   uint64
+	refused     int
+	deadLetters uint64
+	retention   string
+	known       bool
 }
 
 // ReadGovernance returns the settings files of an archive, or nil.
@@ -80,7 +80,7 @@ func OpenPart(ctx context.Context, store objstore.Store, p *Part, of string, key
 	if err != nil {
 		return fmt.Errorf("read %s: %w", p.Key, err)
 	}
-	if of == metadata.OfLetters {
+	if of == metadata.OfDeadLetters {
 		z, err := zstd.NewReader(in, zstd.WithDecoderMaxMemory(partWindow), zstd.WithDecoderConcurrency(1))
 		if err != nil {
 			return fmt.Errorf("read %s: %w", p.Key, err)
@@ -124,7 +124,7 @@ func (t *Archive) writeGoverned(ctx context.Context, from *store.Store, through,
 	now := t.opts.Now()
 	next := governed{
 		Governance: have.Governance, version: have.version, known: true, documents: from.Documents.Index(),
-		refused: from.DB.RefusedCount(), letters: have.letters, retention: have.retention,
+		refused: from.DB.RefusedCount(), deadLetters: have.deadLetters, retention: have.retention,
 	}
 	rules, cutoffs, err := from.DB.Retention()
 	if err != nil {
@@ -133,10 +133,10 @@ func (t *Archive) writeGoverned(ctx context.Context, from *store.Store, through,
 	next.Retention = metadata.Retention{Rules: rules, Cutoffs: cutoffs}
 	next.retention = fmt.Sprint(rules, cutoffs)
 	all := erasing || !have.known || have.Erasures != erasures
-	at, err := time.Parse(time.RFC3339, have.LettersAt)
-	mayLetters := all || err != nil || now.Sub(at) >= lettersEvery || now.Before(at)
-	if mayLetters {
-		next.letters = sumOfLetters(from.DB.DeadLetters())
+	at, err := time.Parse(time.RFC3339, have.DeadLettersAt)
+	mayDeadLetters := all || err != nil || now.Sub(at) >= deadLettersEvery || now.Before(at)
+	if mayDeadLetters {
+		next.deadLetters = sumOfDeadLetters(from.DB.DeadLetters())
 	}
 	changed := all || next.documents != have.documents || next.refused != have.refused ||
 		next.retention != have.retention
@@ -156,18 +156,18 @@ func (t *Archive) writeGoverned(ctx context.Context, from *store.Store, through,
 			return err
 		}
 	}
-	if mayLetters && (all || next.letters != have.letters) {
-		if next.Letters, err = t.part(ctx, "letters-", ".ndjson.zst", func(w io.Writer) (rows int64, err error) {
+	if mayDeadLetters && (all || next.deadLetters != have.deadLetters) {
+		if next.DeadLetters, err = t.part(ctx, "letters-", ".ndjson.zst", func(w io.Writer) (rows int64, err error) {
 			z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1))
 			if err != nil {
 				return 0, err
 			}
-			rows, err = metadata.WriteLetters(z, from.DB.DeadLetters())
+			rows, err = metadata.WriteDeadLetters(z, from.DB.DeadLetters())
 			return rows, errors.Join(err, z.Close())
-		}, have.Letters); err != nil {
+		}, have.DeadLetters); err != nil {
 			return err
 		}
-		next.LettersAt, changed = stamp(now), true
+		next.DeadLettersAt, changed = stamp(now), true
 	}
 	if erasures != 0 && (erasing || have.Deleted.Key == "") { // when events leave their files
 		if next.Deleted, err = t.part(ctx, "deleted-", ".ndjson", func(w io.Writer) (int64, error) {
@@ -181,7 +181,7 @@ func (t *Archive) writeGoverned(ctx context.Context, from *store.Store, through,
 		return nil
 	}
 	same := have.version != "" && next.Documents == have.Documents && next.Refused == have.Refused &&
-		next.Letters == have.Letters && next.Deleted == have.Deleted &&
+		next.DeadLetters == have.DeadLetters && next.Deleted == have.Deleted &&
 		next.Erasures == erasures && fmt.Sprint(next.Retention) == fmt.Sprint(have.Retention)
 	if same {
 		*have = next
@@ -191,7 +191,7 @@ func (t *Archive) writeGoverned(ctx context.Context, from *store.Store, through,
 	next.Through = through
 	next.Erasures = erasures
 	next.At = stamp(now)
-	old := []string{have.Documents.Key, have.Refused.Key, have.Letters.Key, have.Deleted.Key}
+	old := []string{have.Documents.Key, have.Refused.Key, have.DeadLetters.Key, have.Deleted.Key}
 	if next.version, err = replaceJSON(ctx, t.store, governanceKey, next.Governance, have.version); err != nil {
 		t.days = nil
 		return err
@@ -208,13 +208,13 @@ func (t *Archive) writeGoverned(ctx context.Context, from *store.Store, through,
 	return nil
 }
 
-func sumOfLetters(letters *deadletter.Store) (sum uint64) {
-	letters.EachSum(func(s uint64) { sum = sum*31 + s })
+func sumOfDeadLetters(deadLetters *deadletter.Store) (sum uint64) {
+	deadLetters.EachSum(func(s uint64) { sum = sum*31 + s })
 	return sum
 }
 
 func (g *Governance) names(key string) bool {
-	return key != "" && slices.Contains([]string{g.Documents.Key, g.Refused.Key, g.Letters.Key, g.Deleted.Key}, key)
+	return key != "" && slices.Contains([]string{g.Documents.Key, g.Refused.Key, g.DeadLetters.Key, g.Deleted.Key}, key)
 }
 
 // part writes a file of Governance unless it is unchanged.

@@ -48,7 +48,7 @@ var derivedTables = []derived{
 		{Name: "lastSeen", Type: parquet.Timestamp},
 		{Name: "events", Type: parquet.Integer},
 		{Name: "traits"},
-	}}, (*tableUpdate).people},
+	}}, (*tableUpdate).persons},
 	{lakehouse.Spec{Name: "sessions", Time: "startedAt", Columns: []parquet.Column{
 		{Name: "person"},
 		{Name: "startedAt", Type: parquet.Timestamp},
@@ -64,7 +64,7 @@ var derivedTables = []derived{
 
 // People and sessions are those of the server's SQL, so both always agree.
 const (
-	selectPeople   = "select person, user_id, first_seen, last_seen, events, traits from persons"
+	selectPersons  = "select person, user_id, first_seen, last_seen, events, traits from persons"
 	selectSessions = "select person, started_at, ended_at, duration, events, entry_event, exit_event, entry_page, exit_page " +
 		"from sessions where started_at >= ?1 and started_at < ?2"
 	// maxSelectBytes is the memory for one of them.
@@ -77,9 +77,9 @@ func (u *tableUpdate) identity(ctx context.Context) error {
 	})
 }
 
-func (u *tableUpdate) people(ctx context.Context) error {
+func (u *tableUpdate) persons(ctx context.Context) error {
 	return u.whole(ctx, u.source(u.view.AppliedIndex, u.view.Fingerprint()), func(w io.Writer) (int64, error) {
-		return u.selectInto(ctx, w, sql.Statement{Text: selectPeople}, func([]any) {})
+		return u.selectInto(ctx, w, sql.Statement{Text: selectPersons}, func([]any) {})
 	})
 }
 
@@ -87,10 +87,10 @@ func (u *tableUpdate) deadLetters(ctx context.Context) error {
 	if u.opts.Settings == nil {
 		return nil
 	}
-	letters := u.opts.Settings.DB.DeadLetters()
-	return u.whole(ctx, u.source(sumOfLetters(letters), u.view.Erasures()), func(w io.Writer) (rows int64, err error) {
+	deadLetters := u.opts.Settings.DB.DeadLetters()
+	return u.whole(ctx, u.source(sumOfDeadLetters(deadLetters), u.view.Erasures()), func(w io.Writer) (rows int64, err error) {
 		table := u.opts.Keys.Parquet().NewTable(w, u.spec.Columns)
-		readErr := letters.Each(func(l *deadletter.Letter) {
+		readErr := deadLetters.Each(func(l *deadletter.Letter) {
 			if err == nil {
 				rows++
 				err = table.AddValues([]any{l.ID, l.Name, l.Source, l.Received, l.Reason, l.Message, l.Path, string(l.Event)})

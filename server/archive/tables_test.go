@@ -76,7 +76,7 @@ func TestDerivedTablesFollowSignInsLateEventsAndDeletions(t *testing.T) {
 	visit(`"anonymousId":"her-phone"`, "01T23:50", "/a")
 	visit(`"userId":"annabel"`, "02T00:10", "/b")
 	visit(`"userId":"bob"`, "05T23:55", "/secret")
-	w.letter("dead", "annabel")
+	w.deadLetter("dead", "annabel")
 	w.round()
 	bob := "bob 05T23:55 05T23:55 0 1 view view /secret /secret"
 	w.has("sessions", "her-phone 01T23:50 01T23:50 0 1 view view /a /a", "annabel 02T00:10 02T00:10 0 1 view view /b /b", bob)

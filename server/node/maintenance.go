@@ -71,9 +71,9 @@ func (b *Maintenance) Verify(ctx context.Context, progress engine.Progress) (*da
 }
 
 // Grep implements operations.Maintenance.
-func (b *Maintenance) Grep(ctx context.Context, texts []string, progress engine.Progress) (*datadir.Found, error) {
+func (b *Maintenance) Grep(ctx context.Context, needles []string, progress engine.Progress) (*datadir.Found, error) {
 	if b.DataDir == "" {
 		return nil, operations.ErrNoDataDir
 	}
-	return datadir.GrepInUse(ctx, b.FS, b.DataDir, b.store.DB.EachObject, texts, progress)
+	return datadir.GrepInUse(ctx, b.FS, b.DataDir, b.store.DB.EachObject, needles, progress)
 }

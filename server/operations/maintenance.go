@@ -33,8 +33,8 @@ type Maintenance interface {
 	Backup(ctx context.Context, name string, progress engine.Progress) (*datadir.BackupReport, error)
 	// Verify reads every byte of the store, the log and snapshots. The report lists the damage.
 	Verify(ctx context.Context, progress engine.Progress) (*datadir.Report, error)
-	// Grep searches every byte of the data directory for texts, or returns ErrNoDataDir.
-	Grep(ctx context.Context, texts []string, progress engine.Progress) (*datadir.Found, error)
+	// Grep searches every byte of the data directory for strings, or returns ErrNoDataDir.
+	Grep(ctx context.Context, needles []string, progress engine.Progress) (*datadir.Found, error)
 	// BackupsWith returns how many backups may still have the data of a deletion.
 	BackupsWith(r *erasure.Record) int
 }
@@ -46,10 +46,10 @@ var (
 )
 
 const (
-	maxCompactionTime = time.Hour
-	maxOperationTime  = 24 * time.Hour // of a verification or a backup
-	maxGrepTexts      = 100
-	maxGrepTextBytes  = 1024
+	maxCompactionTime  = time.Hour
+	maxOperationTime   = 24 * time.Hour // of a verification or a backup
+	maxGrepStrings     = 100
+	maxGrepStringBytes = 1024
 )
 
 func (a *API) postFlush(ctx *fasthttp.RequestCtx, _ httpd.Target) error {
@@ -127,10 +127,10 @@ func (a *API) postVerify(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 			},
 		})
 	}
-	badText := func(text string) bool { return text == "" || len(text) > maxGrepTextBytes }
-	if len(request.Grep) == 0 || len(request.Grep) > maxGrepTexts || slices.ContainsFunc(request.Grep, badText) {
+	isBadString := func(text string) bool { return text == "" || len(text) > maxGrepStringBytes }
+	if len(request.Grep) == 0 || len(request.Grep) > maxGrepStrings || slices.ContainsFunc(request.Grep, isBadString) {
 		return api.Fail(fasthttp.StatusBadRequest, "bad_grep", "grep must be a list of 1 to %d texts of 1 to %d bytes each",
-			maxGrepTexts, maxGrepTextBytes)
+			maxGrepStrings, maxGrepStringBytes)
 	}
 	return a.runOperation(ctx, operation{
 		kind: "verify",

@@ -25,7 +25,7 @@ func (r *archiveReplay) before(ctx context.Context, g *archive.Governance, done 
 	if err := r.part(ctx, &g.Refused, metadata.OfRefused, "", done, nil); err != nil || !r.config.Rebuild {
 		return err
 	}
-	return r.part(ctx, &g.Letters, metadata.OfLetters, "", done, nil)
+	return r.part(ctx, &g.DeadLetters, metadata.OfDeadLetters, "", done, nil)
 }
 
 // behind restores what must not act before the events are back: retention, which could reject old events, and the documents. Alerts

@@ -46,6 +46,9 @@ var kindNames = [...]string{
 	KindHistogram: "histogram",
 }
 
+// KindNames returns the first words of all kinds of queries.
+func KindNames() []string { return slices.Clone(kindNames[1:]) }
+
 // String returns the word in the language, which is also "kind" in a result.
 func (k Kind) String() string {
 	if k == kindFeature {

@@ -54,7 +54,7 @@ func (a *API) getPersonCopy(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 
 // eachEventOf yields the events of a person, oldest first.
 func (a *API) eachEventOf(ctx context.Context, user string, yield func(event []byte) error) error {
-	q, err := queries.Parse(fmt.Sprintf("events of any user %s from 1970-01-01 to 2199-01-01 limit %d", quotedText(user), eventsPerPage))
+	q, err := queries.Parse(fmt.Sprintf("events of any user %s from 1970-01-01 to 2199-01-01 limit %d", quotedString(user), eventsPerPage))
 	if err != nil {
 		return err
 	}
@@ -76,8 +76,8 @@ func (a *API) eachEventOf(ctx context.Context, user string, yield func(event []b
 	}
 }
 
-// quotedText returns a text as it is written in a query.
-func quotedText(text string) []byte {
+// quotedString returns a string as it is written in a query.
+func quotedString(text string) []byte {
 	quoted, _ := json.Marshal(text, jsontext.AllowInvalidUTF8(true)) // a string can be encoded
 	return quoted
 }

@@ -13,12 +13,12 @@ import (
 const (
 	sampledPersons = 1000 // people whose values a preview has
 	shownValues    = 10
-	shownPeople    = 20
+	shownPersons   = 20
 )
 
 // Preview shows the values that a feature has for some people.
 type Preview struct {
-	People    int `json:"people"`    // in the sample
+	Persons   int `json:"people"`    // in the sample
 	WithValue int `json:"withValue"` // people whose value is neither missing nor 0
 	// Numbers are the quartiles of a feature whose values are numbers, of people with a value; null for other features.
 	Numbers *Quartiles `json:"numbers"`
@@ -41,8 +41,8 @@ type Quartiles struct {
 
 // ValueCount is how many people have a value.
 type ValueCount struct {
-	Value  any `json:"value"`
-	People int `json:"people"`
+	Value   any `json:"value"`
+	Persons int `json:"people"`
 }
 
 // Example is the value of a person.
@@ -78,7 +78,7 @@ func (f *Features) Preview(c *api.Request) (any, error) {
 }
 
 func summarize(ids []string, column *feature.Column) *Preview {
-	p := &Preview{People: len(ids), Values: []ValueCount{}, Examples: []Example{}}
+	p := &Preview{Persons: len(ids), Values: []ValueCount{}, Examples: []Example{}}
 	var numbers []float64
 	counts := map[any]int{}
 	for i, id := range ids {
@@ -91,15 +91,15 @@ func summarize(ids []string, column *feature.Column) *Preview {
 		if number, ok := value.(float64); ok {
 			numbers = append(numbers, number)
 		}
-		if len(p.Examples) < shownPeople {
+		if len(p.Examples) < shownPersons {
 			p.Examples = append(p.Examples, Example{Person: id, Value: value})
 		}
 	}
-	for value, people := range counts {
-		p.Values = append(p.Values, ValueCount{Value: value, People: people})
+	for value, persons := range counts {
+		p.Values = append(p.Values, ValueCount{Value: value, Persons: persons})
 	}
 	slices.SortFunc(p.Values, func(a, b ValueCount) int {
-		return cmp.Or(cmp.Compare(b.People, a.People), cmp.Compare(textOf(a.Value), textOf(b.Value)))
+		return cmp.Or(cmp.Compare(b.Persons, a.Persons), cmp.Compare(stringOf(a.Value), stringOf(b.Value)))
 	})
 	p.Values = p.Values[:min(len(p.Values), shownValues)]
 	if column.IsNumber && len(numbers) > 0 {

@@ -198,13 +198,13 @@ func (f *Features) choose(names []string) (*feature.Set, error) {
 func (t *TrainingSet) cells(dst []string, row int) []string {
 	dst = append(dst, t.labels.rows[row]...)
 	for i := range t.values {
-		dst = append(dst, textOf(t.values[i].Value(row)))
+		dst = append(dst, stringOf(t.values[i].Value(row)))
 	}
 	return dst
 }
 
-// textOf writes a value as a cell; a missing one is empty.
-func textOf(v any) string {
+// stringOf writes a value as a cell; a missing one is empty.
+func stringOf(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return ""

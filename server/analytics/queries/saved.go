@@ -147,18 +147,12 @@ func (a *API) putSaved(r *api.Request) (any, error) {
 	return a.withHistory(q), nil
 }
 
-// analyses are the kinds of saved queries with a path of their own below /api/analytics.
-var analyses = []string{
-	"funnel", "retention", "trend", "sessions", "paths", "attribution", "experiment", "top", "events", "users",
-	"lifecycle", "stickiness", "histogram",
-}
-
 // getAnalytics runs the saved query that the URL parameter name selects. Its kind must be the one in the path.
 func (a *API) getAnalytics(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	kind := to.Value
-	if !slices.Contains(analyses, kind) {
+	if !slices.Contains(parser.KindNames(), kind) {
 		return api.Fail(fasthttp.StatusNotFound, "not_found", "unknown kind of query %q; use %s", api.Quoted(kind),
-			strings.Join(analyses, ", "))
+			strings.Join(parser.KindNames(), ", "))
 	}
 	name := string(ctx.QueryArgs().Peek("name"))
 	if name == "" {

@@ -32,9 +32,9 @@ func files(t testing.TB) map[string][]byte {
 	body = deadletter.Append(body, &deadletter.Letter{ID: "e1", Name: "view", Reason: "schema_violation", Message: "price: it is <no> number", Path: "properties.price", Version: 3, Received: 1777629600000000, Event: []byte(`{"eventId":"e1","properties":{"price":"\u2028 1"}}`)})
 	_, err = store.Put(1, body)
 	require.NoError(t, err)
-	_, err = metadata.WriteLetters(&dead, store)
+	_, err = metadata.WriteDeadLetters(&dead, store)
 	require.NoError(t, err)
-	return map[string][]byte{metadata.OfDocuments: documents.Bytes(), metadata.OfRefused: refused.Bytes(), metadata.OfLetters: dead.Bytes()}
+	return map[string][]byte{metadata.OfDocuments: documents.Bytes(), metadata.OfRefused: refused.Bytes(), metadata.OfDeadLetters: dead.Bytes()}
 }
 
 func TestTheFilesOfWhatGovernsAStoreAreWhatTheyWere(t *testing.T) {
@@ -71,13 +71,13 @@ func TestWhatWasWrittenIsReadAsItWas(t *testing.T) {
 		return nil
 	}))
 	require.Equal(t, 1003, ids)
-	require.NoError(t, metadata.Each(bytes.NewReader(all[metadata.OfLetters]), metadata.OfLetters, func(b []byte) error {
+	require.NoError(t, metadata.Each(bytes.NewReader(all[metadata.OfDeadLetters]), metadata.OfDeadLetters, func(b []byte) error {
 		l, err := metadata.Read(b)
 		require.NoError(t, err)
-		letter, err := l.Letter.Letter()
+		deadLetter, err := l.DeadLetter.DeadLetter()
 		require.NoError(t, err)
-		require.Equal(t, `{"eventId":"e1","properties":{"price":"\u2028 1"}}`, string(letter.Event))
-		require.Equal(t, 3, letter.Version)
+		require.Equal(t, `{"eventId":"e1","properties":{"price":"\u2028 1"}}`, string(deadLetter.Event))
+		require.Equal(t, 3, deadLetter.Version)
 		return nil
 	}))
 }
@@ -118,8 +118,8 @@ func FuzzRead(f *testing.F) {
 		if l.Refused != nil {
 			_, _ = l.Refused.Refusals()
 		}
-		if l.Letter != nil {
-			_, _ = l.Letter.Letter()
+		if l.DeadLetter != nil {
+			_, _ = l.DeadLetter.DeadLetter()
 		}
 		again, err := metadata.Append(nil, l)
 		require.NoError(t, err)

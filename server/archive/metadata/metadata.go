@@ -30,26 +30,26 @@ const Version = 1
 
 // Content of a file.
 const (
-	OfDocuments = "documents"
-	OfRefused   = "refused"
-	OfLetters   = "letters"
-	OfDeleted   = "deleted" // its lines are Deleted, which only spoor replay reads
+	OfDocuments   = "documents"
+	OfRefused     = "refused"
+	OfDeadLetters = "letters"
+	OfDeleted     = "deleted" // its lines are Deleted, which only spoor replay reads
 )
 
 const (
 	// MaxLineBytes is the maximum length of a line: the event of a dead letter, escaped once more.
 	MaxLineBytes = 4 << 20
-	// refusedALine is the number of ids in a line.
-	refusedALine = 1000
+	// refusedIDsPerLine is the number of ids in a line.
+	refusedIDsPerLine = 1000
 )
 
 // Line is a line. Exactly one member is set.
 type Line struct {
-	Head      *Head      `json:"governance,omitempty"`
-	Document  *Document  `json:"document,omitempty"`
-	Refused   *Refused   `json:"refused,omitempty"`
-	Letter    *Letter    `json:"letter,omitempty"`
-	Retention *Retention `json:"retention,omitempty"`
+	Head       *Head       `json:"governance,omitempty"`
+	Document   *Document   `json:"document,omitempty"`
+	Refused    *Refused    `json:"refused,omitempty"`
+	DeadLetter *DeadLetter `json:"letter,omitempty"`
+	Retention  *Retention  `json:"retention,omitempty"`
 }
 
 // Head is the first line of a file.
@@ -84,8 +84,8 @@ type Refused struct {
 	Hashes []string `json:"hashes"`
 }
 
-// Letter is a dead letter.
-type Letter struct {
+// DeadLetter is a dead letter.
+type DeadLetter struct {
 	ID       string `json:"eventId"`
 	Name     string `json:"eventName"`
 	Source   string `json:"source,omitempty"`
@@ -165,7 +165,7 @@ func WriteRefused(w io.Writer, all []person.RefusedIDs) (ids int64, err error) {
 		return 0, err
 	}
 	for _, r := range all {
-		for chunk := range slices.Chunk(r.Hashes, refusedALine) {
+		for chunk := range slices.Chunk(r.Hashes, refusedIDsPerLine) {
 			l := Refused{Secret: hex.EncodeToString(r.Secret)}
 			for _, h := range chunk {
 				l.Hashes = append(l.Hashes, hex.EncodeToString(h[:]))
@@ -179,15 +179,15 @@ func WriteRefused(w io.Writer, all []person.RefusedIDs) (ids int64, err error) {
 	return ids, nil
 }
 
-// WriteLetters writes dead letters in log order and returns their number.
-func WriteLetters(w io.Writer, all *deadletter.Store) (rows int64, err error) {
-	f, err := begin(w, OfLetters)
+// WriteDeadLetters writes dead letters in log order and returns their number.
+func WriteDeadLetters(w io.Writer, all *deadletter.Store) (rows int64, err error) {
+	f, err := begin(w, OfDeadLetters)
 	if err != nil {
 		return 0, err
 	}
 	rerr := all.Each(func(l *deadletter.Letter) {
 		if err == nil {
-			err = f.add(&Line{Letter: &Letter{
+			err = f.add(&Line{DeadLetter: &DeadLetter{
 				l.ID, l.Name, l.Source, l.Reason, l.Message, l.Path, l.Version,
 				l.Received, string(l.Event),
 			}})
@@ -213,7 +213,7 @@ func BeginDeleted(w io.Writer) (DeletedFile, error) {
 
 // Add writes eventIds of a day.
 func (f DeletedFile) Add(date string, ids []string) error {
-	for chunk := range slices.Chunk(ids, refusedALine) {
+	for chunk := range slices.Chunk(ids, refusedIDsPerLine) {
 		if err := f.lines.Encode(Deleted{date, chunk}); err != nil {
 			return err
 		}
@@ -259,7 +259,7 @@ func Read(b []byte) (*Line, error) {
 	}
 	n := 0
 	for _, there := range []bool{
-		l.Head != nil, l.Document != nil, l.Refused != nil, l.Letter != nil,
+		l.Head != nil, l.Document != nil, l.Refused != nil, l.DeadLetter != nil,
 		l.Retention != nil,
 	} {
 		if there {
@@ -292,8 +292,8 @@ func (r *Refused) Refusals() (out person.RefusedIDs, err error) {
 	return out, nil
 }
 
-// Letter converts a dead letter for the store.
-func (l *Letter) Letter() (*deadletter.Letter, error) {
+// DeadLetter converts a dead letter for the store.
+func (l *DeadLetter) DeadLetter() (*deadletter.Letter, error) {
 	if l.ID == "" || !json.Valid([]byte(l.Event)) {
 		return nil, fmt.Errorf("%w: a dead letter needs an eventId and an event", ErrLine)
 	}

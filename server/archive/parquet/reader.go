@@ -101,8 +101,8 @@ func eachInGroup(chunks []parquet.ColumnChunk, names []string, rows int64, f fun
 			return nil
 		}
 		e := Event{
-			JSON: values[0].ByteArray(), ID: values[1].ByteArray(), Name: values[2].ByteArray(), Source: textOf(values[3]),
-			Time: values[4].Int64(), ReceivedAt: values[5].Int64(), BelongsTo: textOf(values[6]),
+			JSON: values[0].ByteArray(), ID: values[1].ByteArray(), Name: values[2].ByteArray(), Source: stringOf(values[3]),
+			Time: values[4].Int64(), ReceivedAt: values[5].Int64(), BelongsTo: stringOf(values[6]),
 		}
 		if err := f(&e); err != nil {
 			return err
@@ -110,8 +110,8 @@ func eachInGroup(chunks []parquet.ColumnChunk, names []string, rows int64, f fun
 	}
 }
 
-// textOf returns nil for a null, and only then.
-func textOf(v parquet.Value) []byte {
+// stringOf returns nil for a null, and only then.
+func stringOf(v parquet.Value) []byte {
 	if text := v.ByteArray(); v.IsNull() || text != nil {
 		return text
 	}

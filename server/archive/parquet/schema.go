@@ -112,7 +112,7 @@ func NewSchema(paths Paths) *Schema { return newSchema(paths) }
 // NewArchiveSchema chooses the columns of a file of the archive.
 func NewArchiveSchema(paths Paths) *Schema { return newSchema(paths, BelongsToColumn) }
 
-func newSchema(paths Paths, optionalTexts ...string) *Schema {
+func newSchema(paths Paths, optionalStrings ...string) *Schema {
 	var chosen []Path
 	for p := range paths {
 		if p.HasColumn() {
@@ -134,7 +134,7 @@ func newSchema(paths Paths, optionalTexts ...string) *Schema {
 		TimeColumn:        parquet.Encoded(parquet.Timestamp(parquet.Microsecond), &parquet.DeltaBinaryPacked),
 		userIDColumn:      parquet.Optional(text()),
 	}
-	for _, name := range optionalTexts {
+	for _, name := range optionalStrings {
 		group[name] = parquet.Optional(text())
 	}
 	s := &Schema{at: map[Path]int{}, fixed: map[string]int{}}

@@ -87,10 +87,10 @@ func (p *Pending) Replaces(kind, name string, before, after []byte) {
 		if r.Object == "" && r.userID == "" && kind != invitationDocument {
 			r.Object = name
 		}
-		if title := textOf(latest[titleIn]); r.Title == "" && title != r.Object {
+		if title := stringOf(latest[titleIn]); r.Title == "" && title != r.Object {
 			r.Title = title
 		}
-		r.Role = textOf(latest[roleIn])
+		r.Role = stringOf(latest[roleIn])
 		if after == nil || r.Changes != nil {
 			return
 		}
@@ -116,7 +116,7 @@ const (
 	invitationDocument = "invitation"
 )
 
-func textOf(value json.RawMessage) (text string) {
+func stringOf(value json.RawMessage) (text string) {
 	_ = json.Unmarshal(value, &text) // other values have no text
 	return text
 }

@@ -26,14 +26,14 @@ func (b *backend) CommitEvents(ctx context.Context, entry []byte) (v ingest.Verd
 	return v, 0, b.delivery.write(ctx, entry)
 }
 
-// CommitLetters implements ingest.Log.
-func (b *backend) CommitLetters(ctx context.Context, _ deadletter.Bounds, encoded []byte) (index uint64, err error) {
-	letters, err := deadletter.Decode(encoded)
+// CommitDeadLetters implements ingest.Log.
+func (b *backend) CommitDeadLetters(ctx context.Context, _ deadletter.Bounds, encoded []byte) (index uint64, err error) {
+	deadLetters, err := deadletter.Decode(encoded)
 	if err != nil {
 		return 0, err
 	}
 	var list []byte
-	for _, l := range letters {
+	for _, l := range deadLetters {
 		if list, err = records.AppendDeadLetter(list, l); err != nil {
 			return 0, err
 		}

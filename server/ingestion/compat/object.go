@@ -274,15 +274,15 @@ func (o Object) Object(name string) Object {
 // clients send ids as numbers. It returns nil if there is none.
 func (o Object) ID(names ...string) []byte {
 	for _, name := range names {
-		if id := Text(o.Get(name)); len(id) > 0 {
+		if id := String(o.Get(name)); len(id) > 0 {
 			return id
 		}
 	}
 	return nil
 }
 
-// Text returns the text of a JSON string or number, and nil for other values.
-func Text(value []byte) []byte {
+// String returns the content of a JSON string or number, and nil for other values.
+func String(value []byte) []byte {
 	switch {
 	case len(value) == 0:
 		return nil
@@ -342,7 +342,7 @@ func Unset(set, unset []byte) []byte {
 		names, _ = Split(nil, unset) // valid, as part of a message
 	} else {
 		_ = Each(unset, func(_ int, name []byte) error { // anything else has no names
-			if text := Text(name); len(text) > 0 && name[0] == '"' {
+			if text := String(name); len(text) > 0 && name[0] == '"' {
 				names = append(names, Member{Name: text, Quoted: name})
 			}
 			return nil

@@ -69,7 +69,7 @@ func FuzzObjectsAreTakenApartAsTheStrictReaderDoes(f *testing.F) {
 		for i := range o {
 			require.Equal(t, names[i], string(o[i].Name))
 			require.Equal(t, values[i], string(o[i].Value))
-			text := compat.Text(o[i].Value)
+			text := compat.String(o[i].Value)
 			if o[i].Value[0] == '"' {
 				want, err := jsontext.AppendUnquote(nil, o[i].Value)
 				require.NoError(t, err)

@@ -26,7 +26,7 @@ func (n *testServer) persons() map[string]string {
 	return persons
 }
 
-func TestVisitorsWithoutCookiesAreDifferentPeopleEachDay(t *testing.T) {
+func TestVisitorsWithoutCookiesAreDifferentPersonsEachDay(t *testing.T) {
 	n := start(t, server.Options{}, nil)
 	send := func(name, agent, ip string, at time.Time, more string) {
 		t.Helper()

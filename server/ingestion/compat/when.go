@@ -20,7 +20,7 @@ import (
 // It also accepts what the native API repairs, such as Arabic digits. ok is false for anything else. An
 // absent, null or empty value returns nil and true.
 func Time(sent []byte) (out []byte, ok bool) {
-	raw := Text(sent)
+	raw := String(sent)
 	if len(raw) > maxTimeBytes {
 		return nil, false
 	}
@@ -61,7 +61,7 @@ func EventTime(value []byte) []byte {
 	if t, ok := Time(value); ok {
 		return t
 	}
-	text := Text(value)
+	text := String(value)
 	if len(text) == 0 { // an object, for example
 		text = value
 	}
@@ -70,7 +70,7 @@ func EventTime(value []byte) []byte {
 
 // Local parses a date and time without a time zone as UTC.
 func Local(raw []byte) (t time.Time, ok bool) {
-	text := Text(raw)
+	text := String(raw)
 	parsed, ok := value.ParseTime(string(text))
 	return parsed.UTC(), ok && parsed.Local && len(text) > len(time.DateOnly)
 }

@@ -14,35 +14,35 @@ import (
 	"spoor/server/core/api"
 )
 
-// LetterBounds returns the limits for dead letters from the current policy.
-func (p *Pipeline) LetterBounds(now time.Time) deadletter.Bounds {
-	l := p.current().policy.Letters
+// DeadLetterBounds returns the limits for dead letters from the current policy.
+func (p *Pipeline) DeadLetterBounds(now time.Time) deadletter.Bounds {
+	l := p.current().policy.DeadLetters
 	return deadletter.Bounds{Bytes: l.MaxBytes, Oldest: now.AddDate(0, 0, -l.MaxDays).UnixMicro()}
 }
 
 // expireEvery is how often expired dead letters are deleted.
 const expireEvery = time.Minute
 
-// expireLetters deletes expired dead letters. New dead letters also expire old ones; this is for a store that receives none.
-func (p *Pipeline) expireLetters(ctx context.Context, now time.Time) error {
-	bounds := p.LetterBounds(now)
+// expireDeadLetters deletes expired dead letters. New dead letters also expire old ones; this is for a store that receives none.
+func (p *Pipeline) expireDeadLetters(ctx context.Context, now time.Time) error {
+	bounds := p.DeadLetterBounds(now)
 	if n, bytes, oldest := p.store.DB.DeadLetters().Len(); n == 0 || oldest >= bounds.Oldest && bytes <= bounds.Bytes {
 		return nil
 	}
-	_, _, err := p.removeLetters(ctx, bounds, nil)
+	_, _, err := p.removeDeadLetters(ctx, bounds, nil)
 	return err
 }
 
-// removeLetters deletes dead letters by ID, and those beyond the bounds.
-func (p *Pipeline) removeLetters(ctx context.Context, bounds deadletter.Bounds,
+// removeDeadLetters deletes dead letters by ID, and those beyond the bounds.
+func (p *Pipeline) removeDeadLetters(ctx context.Context, bounds deadletter.Bounds,
 	ids []string,
 ) (removed int, index uint64, err error) {
 	result, index, err := p.store.Propose(ctx, engine.RemoveDeadLettersEntry(bounds, ids))
 	return result.DeadLetters, index, err
 }
 
-// letterEntry is a dead letter in a response.
-type letterEntry struct {
+// deadLetterEntry is a dead letter in a response.
+type deadLetterEntry struct {
 	ID       string         `json:"eventId"`
 	Name     string         `json:"eventName"`
 	Source   string         `json:"source,omitempty"`
@@ -54,7 +54,7 @@ type letterEntry struct {
 	Event    jsontext.Value `json:"event"`
 }
 
-func letterFilter(c *api.Request) (f deadletter.Filter, err error) {
+func deadLetterFilter(c *api.Request) (f deadletter.Filter, err error) {
 	f = deadletter.Filter{Name: c.Arg("event"), Reason: c.Arg("reason"), Source: c.Arg("source"), Path: c.Arg("path")}
 	for _, t := range []struct {
 		name string
@@ -75,19 +75,19 @@ func letterFilter(c *api.Request) (f deadletter.Filter, err error) {
 }
 
 const (
-	listedLetters        = 100 // default of the parameter limit
+	listedDeadLetters    = 100 // default of the parameter limit
 	maxListedDeadLetters = 1000
 	maxListBytes         = 8 << 20 // total size of dead letters in a response
 )
 
-// ListLetters returns dead letters, oldest first. Parameters: event, reason, source, path, from, to
+// ListDeadLetters returns dead letters, oldest first. Parameters: event, reason, source, path, from, to
 // (time of receipt), limit, and after, the eventId of the last one received.
-func (p *Pipeline) ListLetters(c *api.Request) (any, error) {
-	f, err := letterFilter(c)
+func (p *Pipeline) ListDeadLetters(c *api.Request) (any, error) {
+	f, err := deadLetterFilter(c)
 	if err != nil {
 		return nil, err
 	}
-	limit := listedLetters
+	limit := listedDeadLetters
 	if text := c.Arg("limit"); text != "" {
 		if limit, err = strconv.Atoi(text); err != nil || limit < 1 || limit > maxListedDeadLetters {
 			return nil, api.Fail(http.StatusBadRequest, "bad_limit", "limit must be a number from 1 to %d",
@@ -98,9 +98,9 @@ func (p *Pipeline) ListLetters(c *api.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := make([]letterEntry, 0, len(list))
+	out := make([]deadLetterEntry, 0, len(list))
 	for _, l := range list {
-		out = append(out, letterEntry{
+		out = append(out, deadLetterEntry{
 			l.ID, l.Name, l.Source, l.Reason, l.Message, l.Path, l.Version,
 			time.UnixMicro(l.Received).UTC(), l.Event,
 		})
@@ -112,9 +112,9 @@ func (p *Pipeline) ListLetters(c *api.Request) (any, error) {
 	return answer, nil
 }
 
-// CountLetters counts dead letters by event name and reason.
-func (p *Pipeline) CountLetters(c *api.Request) (any, error) {
-	f, err := letterFilter(c)
+// CountDeadLetters counts dead letters by event name and reason.
+func (p *Pipeline) CountDeadLetters(c *api.Request) (any, error) {
+	f, err := deadLetterFilter(c)
 	if err != nil {
 		return nil, err
 	}
@@ -136,9 +136,9 @@ const removeTimeout = 10 * time.Second
 // removedAtOnce is the maximum number of ids in a log entry, each of at most 256 bytes.
 const removedAtOnce = 1000
 
-// PurgeLetters deletes matching dead letters.
-func (p *Pipeline) PurgeLetters(c *api.Request) (any, error) {
-	f, err := letterFilter(c)
+// PurgeDeadLetters deletes matching dead letters.
+func (p *Pipeline) PurgeDeadLetters(c *api.Request) (any, error) {
+	f, err := deadLetterFilter(c)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func (p *Pipeline) remove(c *api.Request, ids []string) (n int, err error) {
 	// Each entry has its own timeout, because there can be many.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), removeTimeout)
 	defer cancel()
-	n, c.Index, err = p.removeLetters(ctx, p.LetterBounds(c.Now), ids)
+	n, c.Index, err = p.removeDeadLetters(ctx, p.DeadLetterBounds(c.Now), ids)
 	return n, err
 }
 
@@ -173,11 +173,11 @@ type Resend func(lines []byte, source string) (refused map[int]bool, duplicates,
 // replayBytes is the maximum size of a batch that is processed again, unless it is a single event.
 const replayBytes = 1 << 20
 
-// ReplayLetters processes matching dead letters with the current rules. Accepted events are stored
+// ReplayDeadLetters processes matching dead letters with the current rules. Accepted events are stored
 // and leave the queue; others remain. Events keep their eventId, so an interrupted call can be
 // repeated.
-func (p *Pipeline) ReplayLetters(c *api.Request, send Resend) (any, error) {
-	f, err := letterFilter(c)
+func (p *Pipeline) ReplayDeadLetters(c *api.Request, send Resend) (any, error) {
+	f, err := deadLetterFilter(c)
 	if err != nil {
 		return nil, err
 	}

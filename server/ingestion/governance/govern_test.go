@@ -30,9 +30,9 @@ func decoder(p *Pipeline) *event.Decoder {
 
 func noID() [16]byte { return [16]byte{15: 1} }
 
-// TestNoPersonalDataThatWasPlantedIsInABatchOrALetter sends events with secrets
+// TestNoPersonalDataThatWasPlantedIsInABatchOrADeadLetter sends events with secrets
 // in random places under random policies and looks for them in the encoded bytes.
-func TestNoPersonalDataThatWasPlantedIsInABatchOrALetter(t *testing.T) {
+func TestNoPersonalDataThatWasPlantedIsInABatchOrADeadLetter(t *testing.T) {
 	secrets := []string{"ann.smith@example.com", "ann%40secret.example.org", "+4917155512345", "4111111111111111", "DE89370400440532013000", "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2lnbmF0dXJl"}
 	for seed := range 100 {
 		r := rand.New(rand.NewSource(int64(seed)))

@@ -64,7 +64,7 @@ func (w *worker) whole(d *event.Draft, i int, class string, a Action) {
 		return // already redacted, in a dead letter or an imported export
 	}
 	w.changed = append(w.changed, d.Path(i))
-	w.text = w.replacement(w.text[:0], class, a, scalarText(d, i))
+	w.text = w.replacement(w.text[:0], class, a, scalarString(d, i))
 	d.SetString(i, w.text)
 }
 
@@ -84,7 +84,7 @@ func isReplacement(text []byte) bool {
 		bytes.HasPrefix(text, []byte("[personal:")) && text[len(text)-1] == ']'
 }
 
-func scalarText(d *event.Draft, i int) []byte {
+func scalarString(d *event.Draft, i int) []byte {
 	switch l := d.Leaf(i); l.Kind {
 	case batch.KindNumber:
 		return strconv.AppendFloat(nil, l.Num, 'f', -1, 64)
@@ -111,7 +111,7 @@ func (w *worker) search(d *event.Draft, i int, r *rule) {
 	}
 	switch kind {
 	case batch.KindString:
-		w.inText(d, i)
+		w.inString(d, i)
 	case batch.KindJSON:
 		w.inJSON(d, i)
 	case batch.KindNumber:
@@ -135,7 +135,7 @@ func (w *worker) named(d *event.Draft, i int, a Action) {
 	}
 }
 
-func (w *worker) inText(d *event.Draft, i int) {
+func (w *worker) inString(d *event.Draft, i int) {
 	text := d.Text(i)
 	w.matches = redact.Scan(w.matches[:0], text)
 	if len(w.matches) == 0 {
@@ -174,7 +174,7 @@ func (w *worker) replace(dst, text []byte, path string) (out []byte, drop, chang
 }
 
 func (w *worker) inNumber(d *event.Draft, i int) {
-	text := scalarText(d, i)
+	text := scalarString(d, i)
 	a := w.snap.policy.Redact.Card
 	if a == actOff || !redact.NumberIsCard(text) {
 		return

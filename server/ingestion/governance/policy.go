@@ -26,8 +26,8 @@ type Policy struct {
 	// Enrich selects what to add to events. The country also needs a database.
 	Enrich  enrich.Settings `json:"enrich"`
 	Consent ConsentPolicy   `json:"consent"`
-	// Letters limits the dead letters.
-	Letters DeadLetterPolicy `json:"letters"`
+	// DeadLetters limits the dead letters.
+	DeadLetters DeadLetterPolicy `json:"letters"`
 }
 
 // DeadLetterPolicy says how long dead letters are kept. The oldest are deleted first.
@@ -81,7 +81,7 @@ func DefaultPolicy() Policy {
 		UnknownEvents: schema.Off,
 		Enrich:        enrich.Settings{UserAgent: true, Campaign: true, Country: true},
 		Consent:       ConsentPolicy{Unknown: consentDeny, Action: consentDrop},
-		Letters:       DeadLetterPolicy{MaxBytes: 128 << 20, MaxDays: 30},
+		DeadLetters:   DeadLetterPolicy{MaxBytes: 128 << 20, MaxDays: 30},
 		Redact: Redact{
 			Scope: scopeEnforced, IP: ipTruncate,
 			Email: actMask, Phone: actMask, Card: actMask, IBAN: actMask, JWT: actMask, Keys: actMask,
@@ -100,15 +100,15 @@ func ReadPolicy(text []byte) (Policy, error) {
 
 // Limits of a DeadLetterPolicy.
 const (
-	minLetterBytes = 1 << 20
-	maxLetterDays  = 3650
+	minDeadLetterBytes = 1 << 20
+	maxDeadLetterDays  = 3650
 )
 
 func (p *Policy) check() error {
-	if l := &p.Letters; l.MaxBytes < minLetterBytes || l.MaxBytes > deadletter.MaxBytes || l.MaxDays < 1 ||
-		l.MaxDays > maxLetterDays {
-		return fmt.Errorf("letters.maxBytes must be %d to %d, letters.maxDays 1 to %d", minLetterBytes,
-			deadletter.MaxBytes, maxLetterDays)
+	if l := &p.DeadLetters; l.MaxBytes < minDeadLetterBytes || l.MaxBytes > deadletter.MaxBytes || l.MaxDays < 1 ||
+		l.MaxDays > maxDeadLetterDays {
+		return fmt.Errorf("letters.maxBytes must be %d to %d, letters.maxDays 1 to %d", minDeadLetterBytes,
+			deadletter.MaxBytes, maxDeadLetterDays)
 	}
 	if err := p.Consent.check(); err != nil {
 		return err

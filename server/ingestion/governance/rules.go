@@ -44,7 +44,7 @@ func (p *Pipeline) Rules() []docstore.Document {
 // Register adds the API and the expiry of dead letters to a server. send stores dead letters again.
 func (p *Pipeline) Register(env *platform.Env, exporter export.Exporter, send Resend) {
 	p.store, p.exporter = env.Store, exporter
-	replayLetters := func(r *api.Request) (any, error) { return p.ReplayLetters(r, send) }
+	replayDeadLetters := func(r *api.Request) (any, error) { return p.ReplayDeadLetters(r, send) }
 	env.HTTP.Add([]httpd.Route{
 		{Method: "GET", Path: "/api/users/*/consent", Name: "consent", Key: auth.Read, Param: httpd.PersonID, Audit: "user.view_consent", JSON: p.GetConsent},
 		{Method: "PUT", Path: "/api/users/*/consent", Name: "consent", Key: auth.Admin, Param: httpd.PersonID, Audit: "user.consent", JSON: p.PutConsent},
@@ -59,14 +59,14 @@ func (p *Pipeline) Register(env *platform.Env, exporter export.Exporter, send Re
 		{Method: "PUT", Path: "/api/schemas/*", Name: "schema", Key: auth.Admin, Param: httpd.AnyString, Versioned: true, Audit: "schema.save", JSON: p.PutSchema},
 		{Method: "DELETE", Path: "/api/schemas/*", Name: "schema", Key: auth.Admin, Param: httpd.AnyString, Versioned: true, Audit: "schema.delete", JSON: p.schemas.HandleDelete},
 		{Method: "GET", Path: "/api/quality", Name: "quality", Key: auth.Read, JSON: p.getQuality},
-		{Method: "GET", Path: "/api/dlq", Name: "dlq", Key: auth.Read, Audit: "dead_letter.view", JSON: p.ListLetters},
-		{Method: "DELETE", Path: "/api/dlq", Name: "dlq", Key: auth.Admin, Audit: "dead_letter.delete", JSON: p.PurgeLetters},
-		{Method: "GET", Path: "/api/dlq/count", Name: "dlq_count", Key: auth.Read, JSON: p.CountLetters},
-		{Method: "POST", Path: "/api/dlq/replay", Name: "dlq_replay", Key: auth.Admin, Audit: "dead_letter.replay", JSON: replayLetters},
+		{Method: "GET", Path: "/api/dlq", Name: "dlq", Key: auth.Read, Audit: "dead_letter.view", JSON: p.ListDeadLetters},
+		{Method: "DELETE", Path: "/api/dlq", Name: "dlq", Key: auth.Admin, Audit: "dead_letter.delete", JSON: p.PurgeDeadLetters},
+		{Method: "GET", Path: "/api/dlq/count", Name: "dlq_count", Key: auth.Read, JSON: p.CountDeadLetters},
+		{Method: "POST", Path: "/api/dlq/replay", Name: "dlq_replay", Key: auth.Admin, Audit: "dead_letter.replay", JSON: replayDeadLetters},
 	})
 	env.Tasks.OnLeader(tasks.Job{Name: "expire dead letters", Every: expireEvery, Run: func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, env.HTTP.CommitTimeout)
 		defer cancel()
-		return p.expireLetters(ctx, env.Now())
+		return p.expireDeadLetters(ctx, env.Now())
 	}})
 }

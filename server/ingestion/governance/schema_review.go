@@ -24,7 +24,7 @@ type schemaReview struct {
 	Days     int `json:"days"`
 	Events   int `json:"events"`
 	Rejected int `json:"rejected"`
-	People   int `json:"people"` // whose events would have been rejected, by the id that was sent
+	Persons  int `json:"people"` // whose events would have been rejected, by the id that was sent
 	// Reasons are the most frequent violations.
 	Reasons []reviewReason `json:"reasons"`
 }
@@ -49,7 +49,7 @@ func (p *Pipeline) reviewSchema(c *api.Request, r *schema.Record) (*schemaReview
 	d := event.NewDecoder(c.Limits)
 	d.Govern(k)
 	out := &schemaReview{Days: reviewedDays}
-	people := map[string]bool{}
+	persons := map[string]bool{}
 	reasons := map[string]*reviewReason{}
 	from := c.Now.UTC().AddDate(0, 0, -reviewedDays).Format(time.RFC3339)
 	spec := export.Spec{Events: []string{c.Name}, Limit: maxReviewed, From: from}
@@ -77,7 +77,7 @@ func (p *Pipeline) reviewSchema(c *api.Request, r *schema.Record) (*schemaReview
 		if err := json.Unmarshal(line, &sent); err != nil {
 			return err
 		}
-		people[cmp.Or(sent.UserID, sent.AnonymousID)] = true
+		persons[cmp.Or(sent.UserID, sent.AnonymousID)] = true
 		message := s.Explain(k.checker.Violations[0])
 		if reasons[message] == nil {
 			reasons[message] = &reviewReason{Message: message, Example: sent.EventID}
@@ -85,7 +85,7 @@ func (p *Pipeline) reviewSchema(c *api.Request, r *schema.Record) (*schemaReview
 		reasons[message].Events++
 		return nil
 	})
-	out.People = len(people)
+	out.Persons = len(persons)
 	out.Reasons = []reviewReason{}
 	for _, reason := range reasons {
 		out.Reasons = append(out.Reasons, *reason)

@@ -69,7 +69,7 @@ func readGA4(b *compat.Batch, record []byte) error {
 	context.SetString("device", device.ID("category"))
 	context.SetString("os", device.ID("operating_system"))
 	context.SetString("locale", device.ID("language"))
-	context.SetString("browser", firstText(device.Object("web_info").ID("browser"), device.ID("browser")))
+	context.SetString("browser", firstString(device.Object("web_info").ID("browser"), device.ID("browser")))
 	place := e.Object("geo")
 	context.SetString("country", countryCode(place.ID("country")))
 	context.SetString("region", place.ID("region"))
@@ -84,8 +84,8 @@ func readGA4(b *compat.Batch, record []byte) error {
 	return b.Event(index, &head, &properties, &context)
 }
 
-func firstText(texts ...[]byte) []byte {
-	for _, text := range texts {
+func firstString(values ...[]byte) []byte {
+	for _, text := range values {
 		if len(text) > 0 {
 			return text
 		}

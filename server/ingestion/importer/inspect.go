@@ -153,7 +153,7 @@ func productOf(record compat.Object) string {
 		return !slices.ContainsFunc(names, func(name string) bool { return record.Get(name) == nil })
 	}
 	segmentTypes := []string{"track", "identify", "page", "screen", "group", "alias"}
-	kind := string(compat.Text(record.Get("type")))
+	kind := string(compat.String(record.Get("type")))
 	switch {
 	case has("eventName") && (has("userId") || has("anonymousId")), (kind == "identify" || kind == "alias") && !has("messageId"):
 		return OwnEvents
@@ -235,7 +235,7 @@ func (s *fieldSample) add(raw jsontext.Value) {
 	if raw.Kind() == 'n' {
 		return
 	}
-	text := textOf(raw)
+	text := stringOf(raw)
 	if text != "" {
 		s.values++
 	}

@@ -155,7 +155,7 @@ type fields map[string]jsontext.Value
 func (f fields) object(key string) fields {
 	v := f[key]
 	if v.Kind() == '"' {
-		v = parseJSON(textOf(v))
+		v = parseJSON(stringOf(v))
 	}
 	var inner fields
 	if v.Kind() != '{' || json.Unmarshal(v, &inner) != nil {
@@ -192,7 +192,7 @@ func (f fields) set(keys []string, v jsontext.Value) error {
 // setNested sets the value at a path, and creates the objects on the way.
 func (f fields) setNested(keys []string, v jsontext.Value) error {
 	if len(keys) == 1 {
-		if list := parseJSON(textOf(v)); list.Kind() == '[' {
+		if list := parseJSON(stringOf(v)); list.Kind() == '[' {
 			v = list
 		}
 		f[keys[0]] = v
@@ -224,7 +224,7 @@ func (m *Mapping) text(f fields, paths Paths) string {
 	for _, p := range paths {
 		switch v := m.at(f, p); v.Kind() {
 		case '"':
-			if text := textOf(v); text != "" {
+			if text := stringOf(v); text != "" {
 				return text
 			}
 		case '0':
@@ -245,7 +245,7 @@ func (m *Mapping) force(f fields) error {
 		if converted == nil {
 			u := m.unconverted[path]
 			if u == nil {
-				u = &unconverted{example: textOf(v)}
+				u = &unconverted{example: stringOf(v)}
 				m.unconverted[path] = u
 			}
 			u.count++
@@ -379,7 +379,7 @@ func (m *Mapping) noteJSON(path string, v jsontext.Value) {
 	if m.jsonTexts == nil || m.jsonTexts[path] || m.Types[path] != "" || !bytes.HasPrefix(v, []byte(`"{`)) {
 		return
 	}
-	if parseJSON(textOf(v)).Kind() == '{' {
+	if parseJSON(stringOf(v)).Kind() == '{' {
 		m.jsonTexts[path] = true
 	}
 }
@@ -389,7 +389,7 @@ func objectOf(path string, v jsontext.Value) (jsontext.Value, error) {
 	if v.Kind() == '{' {
 		return v, nil
 	}
-	text := strings.TrimSpace(textOf(v))
+	text := strings.TrimSpace(stringOf(v))
 	if text == "" || text == "null" {
 		return nil, nil
 	}

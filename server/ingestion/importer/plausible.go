@@ -51,8 +51,8 @@ func readPlausible(b *compat.Batch, record []byte) error {
 	} {
 		context.SetString(place[1], e.ID(place[0]))
 	}
-	keys := textsOf(e.Get("meta.key"))
-	values := textsOf(e.Get("meta.value"))
+	keys := stringsOf(e.Get("meta.key"))
+	values := stringsOf(e.Get("meta.value"))
 	for i := range min(len(keys), len(values)) {
 		if !properties.HasValue(keys[i]) {
 			properties.SetString(keys[i], []byte(values[i]))
@@ -64,17 +64,17 @@ func readPlausible(b *compat.Batch, record []byte) error {
 	return b.Event(index, &head, &properties, &context)
 }
 
-// textsOf returns the texts in a list. ClickHouse writes lists in CSV like ['a','b'].
-func textsOf(list []byte) []string {
+// stringsOf returns the texts in a list. ClickHouse writes lists in CSV like ['a','b'].
+func stringsOf(list []byte) []string {
 	if len(list) > 0 && list[0] == '"' {
-		list = listInQuotes(compat.Text(list))
+		list = listInQuotes(compat.String(list))
 	}
 	if len(list) == 0 || list[0] != '[' {
 		return nil
 	}
 	var texts []string
 	_ = compat.Each(list, func(_ int, item []byte) error { // anything else has no texts
-		texts = append(texts, string(compat.Text(item)))
+		texts = append(texts, string(compat.String(item)))
 		return nil
 	})
 	return texts

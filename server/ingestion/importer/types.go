@@ -64,7 +64,7 @@ var booleans = map[string]string{
 
 // typed returns a value as the given type, or nil if it has another one.
 func (m *Mapping) typed(v jsontext.Value, t Type) jsontext.Value {
-	text := textOf(v)
+	text := stringOf(v)
 	switch t {
 	case TypeText:
 		return quote(text)
@@ -87,8 +87,8 @@ func (m *Mapping) typed(v jsontext.Value, t Type) jsontext.Value {
 	return nil
 }
 
-// textOf returns a string without quotes, and other values as JSON.
-func textOf(v jsontext.Value) string {
+// stringOf returns a string without quotes, and other values as JSON.
+func stringOf(v jsontext.Value) string {
 	if v.Kind() != '"' {
 		return string(v)
 	}
@@ -114,7 +114,7 @@ func parseJSON(text string) jsontext.Value {
 		if v.Kind() != '"' {
 			return v
 		}
-		text = textOf(v)
+		text = stringOf(v)
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func withObjects(record []byte) []byte {
 		if !objectColumns[string(m.Name)] || m.Value[0] != '"' {
 			continue
 		}
-		if text := compat.Text(m.Value); len(text) > 0 && text[0] == '{' {
+		if text := compat.String(m.Value); len(text) > 0 && text[0] == '{' {
 			if valid, _, bad := compat.Repair(text); bad == nil {
 				m.Value, changed = valid, true
 			}

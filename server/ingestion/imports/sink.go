@@ -95,8 +95,8 @@ func (i *Sink) retry(ctx context.Context, store func() error) error {
 }
 
 // StoreDeadLetters stores what a collector has rejected.
-func (i *Sink) StoreDeadLetters(ctx context.Context, letters []*deadletter.Letter) error {
-	return i.retry(ctx, func() error { return i.intake.StoreDeadLetters(letters) })
+func (i *Sink) StoreDeadLetters(ctx context.Context, deadLetters []*deadletter.Letter) error {
+	return i.retry(ctx, func() error { return i.intake.StoreDeadLetters(deadLetters) })
 }
 
 func (i *Sink) store(body []byte, from int, sum *importer.Stored) error {

@@ -33,7 +33,7 @@ type entry struct {
 	part   part         // the rows of sealed
 	names  *batch.Batch // names, sources and ReceivedAt of sealed, for CollectorOptions.Duplicates
 
-	letters *letterChunk
+	deadLetters *deadLetterChunk
 }
 
 // ungather removes the requests of an entry from the gathered ones. The caller holds Collector.mu.

@@ -32,8 +32,8 @@ type Log interface {
 	// CommitEvents returns when the entry is durable and applied. After an error the log may keep
 	// entry; otherwise the caller may reuse it.
 	CommitEvents(ctx context.Context, entry []byte) (v Verdicts, index uint64, err error)
-	// CommitLetters returns when dead letters, encoded by deadletter.Append, are durable and applied.
-	CommitLetters(ctx context.Context, b deadletter.Bounds, encoded []byte) (index uint64, err error)
+	// CommitDeadLetters returns when dead letters, encoded by deadletter.Append, are durable and applied.
+	CommitDeadLetters(ctx context.Context, b deadletter.Bounds, encoded []byte) (index uint64, err error)
 }
 
 // Verdicts holds the outcome of each row of a log entry. A nil list means that no row is concerned.
@@ -42,10 +42,10 @@ type Verdicts struct {
 	Duplicate []bool
 	// Refused is the reason why a row was not stored; nil for stored rows and duplicates.
 	Refused []*event.Reject
-	// Letters are the dead letters of refused rows; nil for all other rows.
-	Letters []*deadletter.Letter
+	// DeadLetters are the dead letters of refused rows; nil for all other rows.
+	DeadLetters []*deadletter.Letter
 
-	lettersErr error // the dead letters could not be stored
+	deadLettersErr error // the dead letters could not be stored
 }
 
 // Errors of a request. Errors of Log are returned as they are.
@@ -89,8 +89,8 @@ type CollectorOptions struct {
 	Governor func() event.Governor
 	// Duplicates is called with each batch that contains duplicates. It must not keep the arguments.
 	Duplicates func(b *batch.Batch, duplicate []bool)
-	// LetterBounds returns which dead letters to keep at a time; default: as many as fit.
-	LetterBounds func(now time.Time) deadletter.Bounds
+	// DeadLetterBounds returns which dead letters to keep at a time; default: as many as fit.
+	DeadLetterBounds func(now time.Time) deadletter.Bounds
 }
 
 func (o *CollectorOptions) setDefaults() {
@@ -111,8 +111,8 @@ func (o *CollectorOptions) setDefaults() {
 		start := time.Now()
 		o.Elapsed = func() time.Duration { return time.Since(start) }
 	}
-	if o.LetterBounds == nil {
-		o.LetterBounds = func(time.Time) deadletter.Bounds { return deadletter.Bounds{Bytes: deadletter.MaxBytes} }
+	if o.DeadLetterBounds == nil {
+		o.DeadLetterBounds = func(time.Time) deadletter.Bounds { return deadletter.Bounds{Bytes: deadletter.MaxBytes} }
 	}
 	if o.Random == nil {
 		o.Random = cryptoRandom
@@ -126,17 +126,17 @@ type Collector struct {
 
 	decoders chan struct{} // held while a body is decoded, one for each CPU: more would split batches
 
-	mu       sync.Mutex
-	work     sync.Cond    // a committer may find an entry, or the collector was closed
-	open     []*builder   // with rows, not full; the last one takes the next request
-	full     []entry      // ready to commit, oldest first
-	free     []*builder   // without rows
-	letters  *letterChunk // the entry of full that takes more dead letters, or nil
-	inFlight int          // entries
-	overtook int          // full entries in a row that went before an open builder
-	inside   int          // requests
-	closed   bool
-	drained  sync.Cond // the last request has left after Close
+	mu          sync.Mutex
+	work        sync.Cond        // a committer may find an entry, or the collector was closed
+	open        []*builder       // with rows, not full; the last one takes the next request
+	full        []entry          // ready to commit, oldest first
+	free        []*builder       // without rows
+	deadLetters *deadLetterChunk // the entry of full that takes more dead letters, or nil
+	inFlight    int              // entries
+	overtook    int              // full entries in a row that went before an open builder
+	inside      int              // requests
+	closed      bool
+	drained     sync.Cond // the last request has left after Close
 
 	fairness   fairness
 	lastCommit time.Duration // how long it took

@@ -52,7 +52,7 @@ func (m *memory) refusals(b *batch.Batch) []*event.Reject {
 
 func (m *memory) EventsEntry(dst []byte, b *batch.Batch) []byte { return b.AppendEncoded(dst) }
 
-func (m *memory) CommitLetters(_ context.Context, b deadletter.Bounds, encoded []byte) (uint64, error) {
+func (m *memory) CommitDeadLetters(_ context.Context, b deadletter.Bounds, encoded []byte) (uint64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := errors.Join(m.err, m.noRoom); err != nil {
@@ -91,10 +91,10 @@ func (m *memory) CommitEvents(_ context.Context, entry []byte) (ingest.Verdicts,
 	m.batches = append(m.batches, b)
 	v := ingest.Verdicts{Duplicate: duplicate, Refused: m.refusals(b)}
 	if m.keep && v.Refused != nil {
-		v.Letters = make([]*deadletter.Letter, b.N)
+		v.DeadLetters = make([]*deadletter.Letter, b.N)
 		for i, why := range v.Refused {
 			if why != nil {
-				v.Letters[i] = &deadletter.Letter{ID: string(b.IDString(nil, i)), Reason: why.Code, Event: event.AppendJSON(nil, event.RowOf(b, i))}
+				v.DeadLetters[i] = &deadletter.Letter{ID: string(b.IDString(nil, i)), Reason: why.Code, Event: event.AppendJSON(nil, event.RowOf(b, i))}
 			}
 		}
 	}

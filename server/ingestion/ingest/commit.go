@@ -52,8 +52,8 @@ func (c *Collector) next() (e entry, ok bool) {
 		e.ungather()
 		c.full[0] = entry{}
 		c.full = c.full[1:]
-		if e.letters == c.letters {
-			c.letters = nil // it takes no more
+		if e.deadLetters == c.deadLetters {
+			c.deadLetters = nil // it takes no more
 		}
 		if len(c.open) > 0 {
 			c.overtook++
@@ -108,8 +108,8 @@ func (c *Collector) commitLoop() {
 		switch {
 		case e.builder != nil:
 			rows, buf, err = c.commitBuilder(e.builder, buf[:0])
-		case e.letters != nil:
-			err = c.commitLetters(e.letters)
+		case e.deadLetters != nil:
+			err = c.commitDeadLetters(e.deadLetters)
 		default:
 			rows = e.part.rows
 			err = c.commitSealed(e)
@@ -185,8 +185,8 @@ func (c *Collector) commit(data []byte, rows int) (v Verdicts, index uint64, err
 		return v, index, fmt.Errorf("commit %d events: the log returned %d and %d verdicts", rows, len(v.Duplicate),
 			len(v.Refused))
 	}
-	if v.Letters != nil {
-		index, v.lettersErr = c.commitRefused(v.Letters, index)
+	if v.DeadLetters != nil {
+		index, v.deadLettersErr = c.commitRefused(v.DeadLetters, index)
 	}
 	return v, index, nil
 }

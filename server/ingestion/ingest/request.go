@@ -70,11 +70,11 @@ type decodeState struct {
 	ownBuilder bool // no other request shares it
 	firstRow   int  // of this request in builder
 
-	sealed     []entry  // batches of a long body, held back until the whole body is valid
-	sealedRows int      // rows in them
-	letters    [][]byte // dead letters, in chunks
-	identified []int    // positions of identify calls in the body
-	watched    bool     // Input.Identify gets all further events
+	sealed      []entry  // batches of a long body, held back until the whole body is valid
+	sealedRows  int      // rows in them
+	deadLetters [][]byte // dead letters, in chunks
+	identified  []int    // positions of identify calls in the body
+	watched     bool     // Input.Identify gets all further events
 
 	onItem func(event.Item) error // the method addItem, bound once
 }
@@ -149,12 +149,12 @@ func (r *Request) StoreEvent(c *Collector, body []byte) error {
 	if rej.Code == event.CodeNoConsent {
 		r.Result.WithoutConsent++
 	}
-	isLetter := r.keepLetter(r.decode.builder.dec.DeadLetter(), rej)
+	isDeadLetter := r.keepDeadLetter(r.decode.builder.dec.DeadLetter(), rej)
 	r.Result.Rejected = append(r.Result.Rejected, Rejection{
 		Offset: rej.Offset, Code: rej.Code, Message: rej.Message,
-		DeadLetter: isLetter,
+		DeadLetter: isDeadLetter,
 	})
-	if !isLetter {
+	if !isDeadLetter {
 		r.abort()
 		return nil
 	}
@@ -225,7 +225,7 @@ func (r *Request) forgetItems() {
 	r.Result.WithoutConsent = 0
 	r.Result.Repaired = [len(event.RepairNames)]int{}
 	r.Result.CallsWithoutConsent = 0
-	r.decode.letters = nil
+	r.decode.deadLetters = nil
 	r.decode.identified = r.decode.identified[:0]
 }
 
@@ -250,7 +250,7 @@ func (r *Request) addItem(it event.Item) error {
 			Offset:     it.Reject.Offset,
 			Code:       it.Reject.Code,
 			Message:    it.Reject.Message,
-			DeadLetter: r.keepLetter(it.DeadLetter, it.Reject),
+			DeadLetter: r.keepDeadLetter(it.DeadLetter, it.Reject),
 			id:         r.keepRejectedID(it.ID),
 		})
 	case it.Assigned:
@@ -299,7 +299,7 @@ func (r *Request) takeIdentify(it *event.Item) bool {
 }
 
 func (r *Request) keepRejectedID(id []byte) span {
-	return r.Result.keepText(id[:min(len(id), maxQuotedID)])
+	return r.Result.keepString(id[:min(len(id), maxQuotedID)])
 }
 
 // keepID copies the eventId of a row into the result.
@@ -403,7 +403,7 @@ func (r *Request) commitParts() error {
 	d := &r.decode
 	b := d.builder
 	rows := b.dec.Rows() - d.firstRow
-	parts := len(d.sealed) + len(d.letters)
+	parts := len(d.sealed) + len(d.deadLetters)
 	if rows > 0 {
 		b.parts = append(b.parts, part{req: r, from: d.firstRow, rows: rows, before: d.sealedRows})
 		parts++
@@ -413,7 +413,7 @@ func (r *Request) commitParts() error {
 	if rows > 0 {
 		r.load.gathered++
 	}
-	c.addLetters(r)
+	c.addDeadLetters(r)
 	c.full = append(c.full, d.sealed...)
 	if d.ownBuilder {
 		c.giveBackFull(b)
@@ -462,10 +462,10 @@ func (r *Request) addRefusedRows(p part, v Verdicts) (refused int, err error) {
 			continue
 		}
 		refused++
-		isLetter := v.Letters != nil && v.Letters[p.from+row] != nil
-		r.commit.refused = append(r.commit.refused, refusedRow{p.before + row, why, isLetter})
-		if isLetter && v.lettersErr != nil {
-			err = fmt.Errorf("%w: %v", ErrPartly, v.lettersErr)
+		isDeadLetter := v.DeadLetters != nil && v.DeadLetters[p.from+row] != nil
+		r.commit.refused = append(r.commit.refused, refusedRow{p.before + row, why, isDeadLetter})
+		if isDeadLetter && v.deadLettersErr != nil {
+			err = fmt.Errorf("%w: %v", ErrPartly, v.deadLettersErr)
 		}
 	}
 	return refused, err

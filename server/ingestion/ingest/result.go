@@ -56,7 +56,7 @@ func (r *Result) AssignedID(i int) []byte { return r.text(r.Assigned[i].id) }
 
 func (r *Result) text(s span) []byte { return r.texts[s.off : s.off+s.n] }
 
-func (r *Result) keepText(text []byte) span {
+func (r *Result) keepString(text []byte) span {
 	off := len(r.texts)
 	r.texts = append(r.texts, text...)
 	return span{off, len(text)}

@@ -192,8 +192,8 @@ func (in *Intake) RetryWhileBusy(store func() error) error {
 	return tasks.Retry(in.env.HTTP.Context(), busyRetryPause, in.env.HTTP.WaitTimeout, api.IsBusy, store)
 }
 
-// ReplayLetters implements governance.Resend.
-func (in *Intake) ReplayLetters(lines []byte, source string) (map[int]bool, int, int, error) {
+// ReplayDeadLetters implements governance.Resend.
+func (in *Intake) ReplayDeadLetters(lines []byte, source string) (map[int]bool, int, int, error) {
 	r := ingest.NewRequest()
 	defer r.Release()
 	r.Input.Origin.Again = true
@@ -211,6 +211,6 @@ func (in *Intake) ReplayLetters(lines []byte, source string) (map[int]bool, int,
 }
 
 // StoreDeadLetters stores what a collector has rejected.
-func (in *Intake) StoreDeadLetters(letters []*deadletter.Letter) error {
-	return ingest.StoreDeadLetters(in.log, letters, in.Governance.LetterBounds(in.env.Now()), in.env.HTTP.CommitTimeout)
+func (in *Intake) StoreDeadLetters(deadLetters []*deadletter.Letter) error {
+	return ingest.StoreDeadLetters(in.log, deadLetters, in.Governance.DeadLetterBounds(in.env.Now()), in.env.HTTP.CommitTimeout)
 }

@@ -61,13 +61,13 @@ func Register(env *platform.Env, log Log, opts Options) *Intake {
 	in.identifyBatches.New = func() any { return ingest.NewIdentifyBatch(limits, rules.GovernIdentify) }
 	in.collectedCalls.New = func() any { return ingest.NewIdentifyBatch(limits, rules.GovernCollectedIdentify) }
 	in.collector = ingest.NewCollector(log, ingest.CollectorOptions{
-		Limits:        limits,
-		MaxEvents:     opts.MaxEvents,
-		CommitTimeout: env.HTTP.CommitTimeout,
-		Now:           env.Now,
-		Governor:      rules.Governor,
-		LetterBounds:  rules.LetterBounds,
-		Duplicates:    rules.Duplicates,
+		Limits:           limits,
+		MaxEvents:        opts.MaxEvents,
+		CommitTimeout:    env.HTTP.CommitTimeout,
+		Now:              env.Now,
+		Governor:         rules.Governor,
+		DeadLetterBounds: rules.DeadLetterBounds,
+		Duplicates:       rules.Duplicates,
 	})
 	in.addMetrics()
 	env.HTTP.OnRefusedWrite = in.noteRefusal

@@ -105,7 +105,7 @@ func (l *StoreLog) commitEvents(
 	for row, reason := range applied.Refused {
 		v.Refused[row] = rejections[reason]
 	}
-	v.Letters, err = lettersOf(entry, applied.Refused)
+	v.DeadLetters, err = deadLettersOf(entry, applied.Refused)
 	return v, index, err
 }
 
@@ -123,10 +123,10 @@ var rejections = [...]*event.Reject{
 	engine.ExpiredEvent: {Code: "expired", Message: "the event is older than its retention period"},
 }
 
-// lettersOf returns the dead letters of events that the engine refused because of their time. Usually such
+// deadLettersOf returns the dead letters of events that the engine refused because of their time. Usually such
 // events become dead letters before they reach the log; these were overtaken by the clock. It returns nil
 // if there are none.
-func lettersOf(entry []byte, refused []engine.Refusal) (letters []*deadletter.Letter, err error) {
+func deadLettersOf(entry []byte, refused []engine.Refusal) (deadLetters []*deadletter.Letter, err error) {
 	var events *batch.Batch
 	for row, reason := range refused {
 		if reason != engine.TooOld && reason != engine.TooFarAhead {
@@ -136,12 +136,12 @@ func lettersOf(entry []byte, refused []engine.Refusal) (letters []*deadletter.Le
 			if events, err = engine.EventsOf(entry); err != nil {
 				return nil, err
 			}
-			letters = make([]*deadletter.Letter, events.N)
+			deadLetters = make([]*deadletter.Letter, events.N)
 		}
 		e := event.RowOf(events, row)
 		source := string(e.Source)
 		e.Source = nil // it is stored beside the event, not in its JSON
-		letters[row] = &deadletter.Letter{
+		deadLetters[row] = &deadletter.Letter{
 			ID:       string(e.ID),
 			Name:     string(e.Name),
 			Source:   source,
@@ -152,11 +152,11 @@ func lettersOf(entry []byte, refused []engine.Refusal) (letters []*deadletter.Le
 			Event:    event.AppendJSON(nil, e),
 		}
 	}
-	return letters, nil
+	return deadLetters, nil
 }
 
-// CommitLetters implements ingest.Log.
-func (l *StoreLog) CommitLetters(ctx context.Context, bounds deadletter.Bounds,
+// CommitDeadLetters implements ingest.Log.
+func (l *StoreLog) CommitDeadLetters(ctx context.Context, bounds deadletter.Bounds,
 	encoded []byte,
 ) (index uint64, err error) {
 	_, index, err = l.store.Propose(ctx, engine.DeadLettersEntry(bounds, encoded))

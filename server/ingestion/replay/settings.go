@@ -29,8 +29,8 @@ func (a *API) Governance(c *api.Request) (any, error) {
 		l, err := metadata.Read(b)
 		fresh := false
 		switch {
-		case err == nil && l.Letter != nil:
-			if err = dead.add(l.Letter); err == nil {
+		case err == nil && l.DeadLetter != nil:
+			if err = dead.add(l.DeadLetter); err == nil {
 				continue // counted with others
 			}
 		case err == nil:
@@ -64,12 +64,12 @@ type dead struct {
 	n       int
 }
 
-func (d *dead) add(l *metadata.Letter) error {
-	letter, err := l.Letter()
+func (d *dead) add(l *metadata.DeadLetter) error {
+	deadLetter, err := l.DeadLetter()
 	if err != nil {
 		return err
 	}
-	d.encoded = deadletter.Append(d.encoded, letter)
+	d.encoded = deadletter.Append(d.encoded, deadLetter)
 	if d.n++; len(d.encoded) >= sealBytes {
 		return d.commit()
 	}

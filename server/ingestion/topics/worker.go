@@ -186,24 +186,24 @@ func (w *worker) storeEvents(ctx context.Context, messages []kafka.Message) erro
 // storeCollected stores what collectors have written.
 func (w *worker) storeCollected(ctx context.Context, messages []kafka.Message) error {
 	lines := make([][]byte, 0, len(messages))
-	var letters []*deadletter.Letter
+	var deadLetters []*deadletter.Letter
 	for i := range messages {
 		m := &messages[i]
 		if version := m.Header(records.VersionHeader); version != records.Version {
 			return fmt.Errorf("a newer collector has written version %.20q of the format; upgrade this server", version)
 		}
-		letter, err := records.ReadDeadLetter(m.Value)
+		deadLetter, err := records.ReadDeadLetter(m.Value)
 		switch {
 		case err != nil:
 			w.reject(err.Error())
-		case letter != nil:
-			letters = append(letters, letter)
+		case deadLetter != nil:
+			deadLetters = append(deadLetters, deadLetter)
 		default:
 			lines = append(lines, m.Value)
 		}
 	}
-	if len(letters) > 0 {
-		if err := w.collected.StoreDeadLetters(ctx, letters); err != nil {
+	if len(deadLetters) > 0 {
+		if err := w.collected.StoreDeadLetters(ctx, deadLetters); err != nil {
 			return err
 		}
 	}

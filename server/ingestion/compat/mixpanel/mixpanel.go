@@ -215,7 +215,7 @@ func (t *taking) item(item []byte, timed bool) error {
 	case "$merge":
 		var ids [][]byte
 		_ = compat.Each(t.said.Get("$distinct_ids"), func(_ int, id []byte) error { // anything else has no ids
-			ids = append(ids, compat.Text(id))
+			ids = append(ids, compat.String(id))
 			return nil
 		})
 		return t.link(index, insert, ids...)

@@ -229,7 +229,7 @@ const cookieless = "$posthog_cookieless"
 // visitorID returns an id for the event's visitor. at is the time of the event.
 func (c *capturing) visitorID(at []byte) (id []byte, err error) {
 	day := c.batch.Now()
-	if micros, ok := event.ParseTime(compat.Text(at)); ok {
+	if micros, ok := event.ParseTime(compat.String(at)); ok {
 		day = time.UnixMicro(micros)
 	}
 	minutes, err := strconv.ParseFloat(string(c.said.ID("$timezone_offset")), 64)
@@ -304,7 +304,7 @@ func (c *capturing) time() (stamp []byte, ok bool) {
 			return compat.EventTime(value), true
 		}
 	}
-	if text := compat.Text(c.event.Get("offset")); len(text) > 0 {
+	if text := compat.String(c.event.Get("offset")); len(text) > 0 {
 		ms, err := strconv.ParseFloat(string(text), 64)
 		if err != nil || math.IsNaN(ms) || math.Abs(ms) > maxOffset {
 			return nil, false

@@ -123,7 +123,7 @@ func (s *shared) message(item []byte, kind string) error {
 		head.AnonymousID = s.anon
 	}
 	stamp, original := m.Get("timestamp"), m.Get("originalTimestamp")
-	if original != nil && len(compat.Text(stamp)) == 0 {
+	if original != nil && len(compat.String(stamp)) == 0 {
 		stamp, original = original, nil
 	}
 	head.Time = compat.EventTime(stamp)

@@ -40,7 +40,7 @@ func (c *collecting) read(item []byte) *event.Reject {
 		return &event.Reject{Code: event.CodeNotObject, Message: "an event in a payload must be a JSON object"}
 	}
 	for i := range o {
-		if text := compat.Text(o[i].Value); len(text) > 0 {
+		if text := compat.String(o[i].Value); len(text) > 0 {
 			if name, ok := known[string(o[i].Name)]; ok {
 				p[name] = text
 			}

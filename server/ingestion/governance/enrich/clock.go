@@ -109,7 +109,7 @@ func abs(x int64) int64 {
 func (c *Clock) correct(d *event.Draft, w *places) {
 	o := d.Origin()
 	sent := o.SentAt
-	if text := textAt(d, &w.sentAt); text != nil {
+	if text := stringAt(d, &w.sentAt); text != nil {
 		if t, ok := event.ParseTime(text); ok {
 			sent = t
 		}
@@ -126,7 +126,7 @@ func (c *Clock) correct(d *event.Draft, w *places) {
 	_, _ = h.Write(device)
 	for _, p := range []*event.Place{&w.sessionID, &w.posthogSession} {
 		_, _ = h.Write([]byte{0})
-		_, _ = h.Write(textAt(d, p))
+		_, _ = h.Write(stringAt(d, p))
 	}
 	offset := c.offset(h.Sum64(), sent, o.ReceivedAt)
 	if offset == 0 || d.Has("context.spoor") { // already corrected, in an imported export

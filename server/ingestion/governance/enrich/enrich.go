@@ -149,8 +149,8 @@ func add(d *event.Draft, p *event.Place, text string) {
 	}
 }
 
-// textAt returns the string at a place, or nil.
-func textAt(d *event.Draft, p *event.Place) []byte {
+// stringAt returns the string at a place, or nil.
+func stringAt(d *event.Draft, p *event.Place) []byte {
 	if i := d.FindAt(p); i >= 0 && d.Kind(i) == batch.KindString {
 		return d.Text(i)
 	}
@@ -162,7 +162,7 @@ func (w *Worker) country(d *event.Draft) {
 		return
 	}
 	a := d.Origin().Address
-	if text := textAt(d, &w.places.ip); text != nil {
+	if text := stringAt(d, &w.places.ip); text != nil {
 		a, _ = netip.ParseAddr(string(text)) // of the end user, if a server sends the event
 	}
 	add(d, &w.places.country, w.Countries.Find(a))
@@ -264,16 +264,16 @@ const (
 // campaign reads the URL parameters of the page and the referrer. The paths of a site's pages do
 // not matter, so results are cached by the rest of both URLs.
 func (w *Worker) campaign(d *event.Draft) {
-	page := textAt(d, &w.places.pageURL)
+	page := stringAt(d, &w.places.pageURL)
 	if page == nil {
-		if page = textAt(d, &w.places.url); page == nil {
+		if page = stringAt(d, &w.places.url); page == nil {
 			return
 		}
 	}
 	origin, query := cutPath(page)
-	from := textAt(d, &w.places.pageReferrer)
+	from := stringAt(d, &w.places.pageReferrer)
 	if from == nil {
-		from = textAt(d, &w.places.referrer)
+		from = stringAt(d, &w.places.referrer)
 	}
 	referrer, _ := cutPath(from)
 	query = w.withSession(d, query)
@@ -315,7 +315,7 @@ var sessionFields = []struct{ path, parameter string }{
 func (w *Worker) withSession(d *event.Draft, query []byte) []byte {
 	w.query = w.query[:0]
 	for i, f := range sessionFields {
-		if text := textAt(d, &w.places.session[i]); text != nil {
+		if text := stringAt(d, &w.places.session[i]); text != nil {
 			w.query = append(append(append(w.query, f.parameter...), '='), url.QueryEscape(string(text))...)
 			w.query = append(w.query, '&')
 		}
