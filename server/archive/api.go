@@ -60,7 +60,7 @@ func (a *routes) archiveGauges() map[string]func() float64 {
 		"spoor_raw_bytes":       func() float64 { return float64(archive.Status().Bytes) },
 		"spoor_raw_failures":    func() float64 { return float64(archive.Status().Failures) },
 		"spoor_raw_lag_seconds": func() float64 { return archive.Status().Lag },
-		"spoor_raw_erasing":     func() float64 { return httpd.GaugeOf(archive.Status().Pending) },
+		"spoor_raw_erasing":     func() float64 { return api.GaugeOf(archive.Status().Pending) },
 	}
 	cached := &cachedOffloadStatus{read: a.env.Store.DB.OffloadStatus}
 	offload := func(value func(engine.OffloadStatus) float64) func() float64 {
@@ -72,7 +72,7 @@ func (a *routes) archiveGauges() map[string]func() float64 {
 		"spoor_cold_stub_bytes":            offload(func(c engine.OffloadStatus) float64 { return float64(c.StubBytes) }),
 		"spoor_cold_erasing_files":         offload(func(c engine.OffloadStatus) float64 { return float64(c.Waiting) }),
 		"spoor_cold_failed_rounds":         offload(func(c engine.OffloadStatus) float64 { return float64(c.FailedRounds) }),
-		"spoor_cold_away":                  offload(func(c engine.OffloadStatus) float64 { return httpd.GaugeOf(c.Away != "") }),
+		"spoor_cold_away":                  offload(func(c engine.OffloadStatus) float64 { return api.GaugeOf(c.Away != "") }),
 		"spoor_cold_cache_bytes":           offload(func(c engine.OffloadStatus) float64 { return float64(c.CacheBytes) }),
 		"spoor_cold_cache_hits_total":      offload(func(c engine.OffloadStatus) float64 { return float64(c.Hits) }),
 		"spoor_cold_cache_misses_total":    offload(func(c engine.OffloadStatus) float64 { return float64(c.Misses) }),

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -26,6 +27,7 @@ import (
 	"spoor/cluster/transport"
 	"spoor/engine"
 	"spoor/segment"
+	"spoor/server/core/tasks"
 )
 
 // ClusterConfig configures how a node finds and joins others.
@@ -63,12 +65,7 @@ func (c *ClusterConfig) Check(id string) error {
 }
 
 // peerAddress is where other nodes reach this one.
-func (c *ClusterConfig) peerAddress() string {
-	if c.RaftAdvertise != "" {
-		return c.RaftAdvertise
-	}
-	return c.Raft
-}
+func (c *ClusterConfig) peerAddress() string { return cmp.Or(c.RaftAdvertise, c.Raft) }
 
 const (
 	// joinTimeout is how long a node tries to join while no member accepts it.
@@ -89,11 +86,8 @@ func (n *Node) joinCluster(ctx context.Context, raft *cluster.Config) (membershi
 		Commands: transport.Range{Min: engine.MinEntryVersion, Max: engine.MaxEntryVersion},
 		Segments: transport.Range{Min: segment.Version, Max: segment.Version},
 	}
-	if n.cfg.project != nil && n.cfg.project.port() != nil {
-		raft.Formats = formats
-		raft.EntryVersion = engine.EntryVersion
-		return n.groupOptions(raft, formats)
-	}
+	raft.Formats = formats
+	raft.EntryVersion = engine.EntryVersion
 	options := membership.Options{
 		HTTP: cfg.Advertise, Version: n.cfg.Version, Formats: formats, Now: time.Now,
 		Random: rand.Reader, Logger: n.log,
@@ -113,10 +107,17 @@ func (n *Node) joinCluster(ctx context.Context, raft *cluster.Config) (membershi
 	if options.Disk, err = membership.OpenIdentity(n.fs, n.cfg.DataDir, n.cfg.ID, rand.Reader); err != nil {
 		return options, err
 	}
+	if role := n.cfg.project; role != nil && role.port() != nil { // a group of the default project's cluster
+		options.HTTP = role.url()
+		options.TLS = role.parent.cfg.Cluster.PeerCert != ""
+		raft.Port = role.port()
+		raft.Group = role.name
+		raft.ClusterID = role.group
+		raft.Bootstrap = role.group == logstore.ClusterID{}
+		return options, nil
+	}
 	raft.RaftAddr = cfg.Raft
 	raft.RaftAdvertise = cfg.RaftAdvertise
-	raft.Formats = formats
-	raft.EntryVersion = engine.EntryVersion
 	raft.Bootstrap = len(cfg.Join) == 0
 	if raft.Bootstrap {
 		return options, nil
@@ -212,10 +213,7 @@ func (n *Node) join(ctx context.Context, request membership.JoinRequest) (member
 			return membership.JoinAnswer{}, lastErr
 		}
 		n.log.Warn("no member has accepted this node yet; trying again", "error", lastErr)
-		select {
-		case <-time.After(joinRetryPause):
-		case <-ctx.Done():
-		}
+		tasks.Sleep(ctx, joinRetryPause)
 	}
 }
 

@@ -497,10 +497,7 @@ func (n *Node) cutErased(ctx context.Context) {
 				break
 			}
 			n.log.Error("deleted data is still in the log; trying again", "error", err)
-			select {
-			case <-time.After(cutRetryPause):
-			case <-ctx.Done():
-			}
+			tasks.Sleep(ctx, cutRetryPause)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -53,22 +52,6 @@ func (r *projectRole) url() string {
 		return url + "/p/" + r.name
 	}
 	return ""
-}
-
-// groupOptions configures a project as a group of the cluster.
-func (n *Node) groupOptions(raft *cluster.Config, formats transport.Formats) (options membership.Options, err error) {
-	role := n.cfg.project
-	options = membership.Options{
-		HTTP: role.url(), Version: n.cfg.Version, Formats: formats, Now: time.Now, Random: rand.Reader, Logger: n.log, TLS: role.parent.cfg.Cluster.PeerCert != "",
-	}
-	if options.Disk, err = membership.OpenIdentity(n.fs, n.cfg.DataDir, n.cfg.ID, rand.Reader); err != nil {
-		return options, err
-	}
-	raft.Port = role.port()
-	raft.Group = role.name
-	raft.ClusterID = role.group
-	raft.Bootstrap = role.group == logstore.ClusterID{}
-	return options, nil
 }
 
 // keepGroup keeps the members of a project the same as those of the default project, until ctx ends.

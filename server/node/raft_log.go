@@ -3,16 +3,15 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"spoor/cluster"
 	"spoor/engine"
-	"spoor/server/core/api"
+	"spoor/server/core/routing"
 	"spoor/server/core/store"
-	"spoor/server/ingestion/ingest"
+	"spoor/server/core/tasks"
 )
 
 // RaftLog is the Log of a node in a cluster.
@@ -61,51 +60,25 @@ func (l *RaftLog) ProposeInOrder(ctx context.Context, data []byte, prepare func(
 func (l *RaftLog) propose(ctx context.Context, try func() (any, uint64, error)) (result engine.Result, index uint64, err error) {
 	applied, index, err := try()
 	for waited := time.Duration(0); errors.Is(err, cluster.ErrTooNew) && waited < versionTimeout; waited += versionPause {
-		select {
-		case <-ctx.Done():
-			return result, 0, proposeFailure(err)
-		case <-time.After(versionPause):
+		if !tasks.Sleep(ctx, versionPause) {
+			break
 		}
 		applied, index, err = try()
 	}
 	if err != nil {
-		return result, 0, proposeFailure(err)
+		return result, 0, routing.Failure(err)
 	}
 	result, _ = applied.(engine.Result) // of datadir.StateMachine
 	return result, index, nil
 }
 
-// proposeFailure translates errors of package cluster. ErrUnknown comes first, because it may wrap an
-// error that alone would mean that nothing was stored.
-func proposeFailure(err error) error {
-	for _, translation := range []struct{ from, to error }{
-		{cluster.ErrUnknown, api.ErrUnknown},
-		{cluster.ErrNotLeader, api.ErrNotLeader},
-		{cluster.ErrOverloaded, api.ErrOverloaded},
-		{cluster.ErrTooLarge, api.ErrTooLarge},
-		{cluster.ErrDiskFull, api.ErrDiskFull},
-		{cluster.ErrClosed, ingest.ErrClosed},
-		{cluster.ErrTooNew, api.ErrOldNodes},
-	} {
-		if errors.Is(err, translation.from) {
-			return fmt.Errorf("%w: %w", translation.to, err)
-		}
-	}
-	return err
-}
-
 // Checkpoint implements Log.
 func (l *RaftLog) Checkpoint(ctx context.Context) error {
-	return proposeFailure(l.node.Checkpoint(ctx))
+	return routing.Failure(l.node.Checkpoint(ctx))
 }
 
 // CutLog implements Log.
-func (l *RaftLog) CutLog(ctx context.Context) error {
-	if err := l.node.CutLog(ctx); err != nil {
-		return proposeFailure(err)
-	}
-	return nil
-}
+func (l *RaftLog) CutLog(ctx context.Context) error { return routing.Failure(l.node.CutLog(ctx)) }
 
 // Verify implements Log.
 func (l *RaftLog) Verify(ctx context.Context) (first, last uint64, err error) {

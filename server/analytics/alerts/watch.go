@@ -494,11 +494,7 @@ func (a *Alerts) WriteMetrics(out io.Writer) {
 	for _, alert := range a.alerts.All() {
 		s := a.status(alert)
 		label := api.EscapeLabel(alert.Name)
-		firing := 0
-		if s.State == "firing" {
-			firing = 1
-		}
-		_, _ = fmt.Fprintf(out, "spoor_alert_firing{alert=\"%s\"} %d\n", label, firing)
+		_, _ = fmt.Fprintf(out, "spoor_alert_firing{alert=\"%s\"} %g\n", label, api.GaugeOf(s.State == "firing"))
 		if s.Value != nil {
 			_, _ = fmt.Fprintf(out, "spoor_alert_value{alert=\"%s\"} %g\n", label, *s.Value)
 		}

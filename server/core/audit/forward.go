@@ -78,8 +78,7 @@ func (l *Log) retry(ctx context.Context, what string, run func(context.Context) 
 			l.opts.Log.Warn("records of the audit log cannot be copied to "+what+" now; trying again", "error", err)
 		}
 		failing = err != nil
-		tasks.Sleep(ctx, forwardRetry)
-		if ctx.Err() != nil {
+		if !tasks.Sleep(ctx, forwardRetry) {
 			return
 		}
 	}

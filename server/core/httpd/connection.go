@@ -16,6 +16,7 @@ import (
 
 	"spoor/internal/sockets"
 	"spoor/server/core/api"
+	"spoor/server/core/tasks"
 )
 
 // headerReceived sets the limits for the body of a request. MaxRequestBodySize is 1, so that fasthttp calls
@@ -284,17 +285,9 @@ func (s *Server) WhilePresent(ctx *fasthttp.RequestCtx, timeout time.Duration) (
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		ticker := time.NewTicker(presenceInterval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-work.Done():
-				return
-			case <-ticker.C:
-				if sockets.Check(conn) == sockets.Closed {
-					cancel()
-					return
-				}
+		for tasks.Sleep(work, presenceInterval) {
+			if sockets.Check(conn) == sockets.Closed {
+				cancel()
 			}
 		}
 	}()

@@ -7,6 +7,8 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/valyala/fasthttp"
+
+	"spoor/server/core/api"
 )
 
 // serverMetrics count requests. api.DocumentedMetrics describes them.
@@ -57,14 +59,6 @@ func (s *Server) getMetrics(ctx *fasthttp.RequestCtx, _ Target) error {
 	return nil
 }
 
-// GaugeOf returns 1 for true, and 0 for false.
-func GaugeOf(b bool) float64 {
-	if b {
-		return 1
-	}
-	return 0
-}
-
 // routeMetrics are the metrics of one route.
 type routeMetrics struct {
 	name    string
@@ -92,7 +86,7 @@ func (r *routeMetrics) done(status int, took time.Duration) {
 
 func (s *Server) requestGauges() map[string]func() float64 {
 	return map[string]func() float64{
-		"spoor_ready":                  func() float64 { return GaugeOf(s.Ready() == nil) },
+		"spoor_ready":                  func() float64 { return api.GaugeOf(s.Ready() == nil) },
 		"spoor_live_clients":           func() float64 { return float64(s.listeners.count()) },
 		"spoor_body_bytes":             func() float64 { return float64(s.Admission.Stats().BodyBytes) },
 		"spoor_body_bytes_limit":       func() float64 { return float64(s.BodyMemory) },

@@ -7,13 +7,17 @@ package routing
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/valyala/fasthttp"
 
+	"spoor/cluster"
 	"spoor/cluster/membership"
+	"spoor/cluster/replicacheck"
 	"spoor/cluster/transport"
+	"spoor/server/core/api"
 )
 
 // Cluster is this node as a member of a cluster.
@@ -125,7 +129,27 @@ func (n SingleNode) NewToken(context.Context, time.Duration) (membership.Token, 
 func CatchUp(ctx context.Context, c Cluster) error {
 	index, err := c.ReadIndex(ctx)
 	if err != nil {
-		return err
+		return Failure(err)
 	}
 	return c.WaitApplied(ctx, index)
+}
+
+// Failure translates errors of package cluster into those of package api. ErrUnknown comes first, because it may wrap an
+// error that alone would mean that nothing was stored.
+func Failure(err error) error {
+	for _, translation := range []struct{ from, to error }{
+		{cluster.ErrUnknown, api.ErrUnknown},
+		{cluster.ErrNotLeader, api.ErrNotLeader},
+		{replicacheck.ErrNotLeader, api.ErrNotLeader},
+		{cluster.ErrOverloaded, api.ErrOverloaded},
+		{cluster.ErrTooLarge, api.ErrTooLarge},
+		{cluster.ErrDiskFull, api.ErrDiskFull},
+		{cluster.ErrClosed, api.ErrShuttingDown},
+		{cluster.ErrTooNew, api.ErrOldNodes},
+	} {
+		if errors.Is(err, translation.from) {
+			return fmt.Errorf("%w: %w", translation.to, err)
+		}
+	}
+	return err
 }

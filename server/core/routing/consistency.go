@@ -11,6 +11,7 @@ import (
 
 	"spoor/server/core/admission"
 	"spoor/server/core/api"
+	"spoor/server/core/tasks"
 )
 
 const (
@@ -97,7 +98,7 @@ func (f *Freshness) waitLinearizable(ctx context.Context) error {
 		if err == nil {
 			return f.waitApplied(ctx, index)
 		}
-		if !pause(ctx) {
+		if !tasks.Sleep(ctx, retryPause) {
 			return api.Fail(http.StatusServiceUnavailable, "no_leader",
 				"the cluster has no leader to ask for the latest write; try again, or use consistency=stale")
 		}

@@ -12,6 +12,7 @@ import (
 
 	"spoor/cluster/transport"
 	"spoor/server/core/api"
+	"spoor/server/core/tasks"
 )
 
 const (
@@ -77,7 +78,7 @@ func (f *Forwarder) Here(ctx context.Context) (bool, error) {
 		if id, _ := f.cluster.Leader(); id != "" {
 			return f.cluster.IsLeader(), nil
 		}
-		if !pause(ctx) {
+		if !tasks.Sleep(ctx, retryPause) {
 			f.refused.Inc()
 			return false, errNoLeader()
 		}
@@ -118,7 +119,7 @@ func (f *Forwarder) Forward(parent context.Context, ctx *fasthttp.RequestCtx, bo
 			ctx.Response.SetBody(resp.Body())
 			return nil
 		}
-		if !pause(waiting) {
+		if !tasks.Sleep(waiting, retryPause) {
 			f.refused.Inc()
 			return errNoLeader()
 		}
@@ -153,16 +154,4 @@ func (f *Forwarder) tryLeader(parent context.Context, req *fasthttp.Request,
 func errNoLeader() error {
 	return api.Fail(http.StatusServiceUnavailable, "no_leader",
 		"the cluster has no leader at the moment; nothing was stored, send the request again")
-}
-
-// pause waits before the next attempt. It returns false if ctx has ended.
-func pause(ctx context.Context) bool {
-	timer := time.NewTimer(retryPause)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

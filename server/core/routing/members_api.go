@@ -128,5 +128,5 @@ func memberFailure(err error) error {
 			return api.Fail(known.status, known.code, "%v", err)
 		}
 	}
-	return err
+	return Failure(err)
 }

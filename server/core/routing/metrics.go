@@ -1,6 +1,9 @@
 package routing
 
-import "spoor/cluster/replicacheck"
+import (
+	"spoor/cluster/replicacheck"
+	"spoor/server/core/api"
+)
 
 // Gauges returns the metrics of the cluster. api.DocumentedMetrics describes them.
 func Gauges(c Cluster) map[string]func() float64 {
@@ -15,8 +18,8 @@ func Gauges(c Cluster) map[string]func() float64 {
 		"spoor_cluster_different_replicas": func() float64 { return float64(replicas().Different) },
 		"spoor_cluster_repairs":            func() float64 { return float64(replicas().Repairs) },
 
-		"spoor_cluster_is_leader":  func() float64 { return gaugeOf(c.IsLeader()) },
-		"spoor_cluster_has_leader": func() float64 { id, _ := c.Leader(); return gaugeOf(id != "") },
+		"spoor_cluster_is_leader":  func() float64 { return api.GaugeOf(c.IsLeader()) },
+		"spoor_cluster_has_leader": func() float64 { id, _ := c.Leader(); return api.GaugeOf(id != "") },
 		"spoor_cluster_leader_silent_seconds": func() float64 {
 			age, _ := c.LastContact()
 			return age.Seconds()
@@ -27,11 +30,4 @@ func Gauges(c Cluster) map[string]func() float64 {
 		"spoor_cluster_stalled_nodes":     func() float64 { return float64(c.Counts().Stalled) },
 		"spoor_cluster_max_lag_entries":   func() float64 { return float64(c.Counts().MaxLag) },
 	}
-}
-
-func gaugeOf(b bool) float64 {
-	if b {
-		return 1
-	}
-	return 0
 }

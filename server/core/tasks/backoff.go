@@ -47,10 +47,11 @@ func Retry(ctx context.Context, pause, within time.Duration, mayPass func(error)
 	return err
 }
 
-// Sleep returns after a pause, or when ctx ends.
-func Sleep(ctx context.Context, pause time.Duration) {
+// Sleep returns true after a pause, or false when ctx ends.
+func Sleep(ctx context.Context, pause time.Duration) bool {
 	select {
 	case <-ctx.Done():
 	case <-time.After(pause):
 	}
+	return ctx.Err() == nil
 }

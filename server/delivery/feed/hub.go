@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"spoor/engine/query"
+	"spoor/server/core/tasks"
 )
 
 const (
@@ -106,14 +107,7 @@ func (h *Hub) Subscribe(f Filter, after *query.Position) (*Subscription, error) 
 // run reads a stream until it has had no clients for a while.
 func (h *Hub) run(key string, s *stream) {
 	idle := time.Now()
-	pause := time.NewTimer(readPause)
-	defer pause.Stop()
-	for {
-		select {
-		case <-h.ctx.Done():
-			return
-		case <-pause.C:
-		}
+	for pause := readPause; tasks.Sleep(h.ctx, pause); {
 		h.mu.Lock()
 		if s.clients > 0 {
 			idle = time.Now()
@@ -128,7 +122,7 @@ func (h *Hub) run(key string, s *stream) {
 		if err := h.advance(s); err != nil && h.ctx.Err() == nil {
 			h.report(err)
 		}
-		pause.Reset(max(readPause, (busyShare-1)*time.Since(began)))
+		pause = max(readPause, (busyShare-1)*time.Since(began))
 	}
 }
 

@@ -222,12 +222,7 @@ func (d *delivery) gauges() map[string]func() float64 {
 	return map[string]func() float64{
 		"spoor_kafka_buffer_bytes":       func() float64 { return float64(d.buffer.bytes()) },
 		"spoor_kafka_buffer_bytes_limit": func() float64 { return float64(d.buffer.max) },
-		"spoor_kafka_away": func() float64 {
-			if d.problem() != nil {
-				return 1
-			}
-			return 0
-		},
+		"spoor_kafka_away":               func() float64 { return api.GaugeOf(d.problem() != nil) },
 	}
 }
 

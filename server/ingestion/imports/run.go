@@ -18,6 +18,7 @@ import (
 
 	"spoor/engine/query/table"
 	"spoor/server/core/api"
+	"spoor/server/core/tasks"
 	"spoor/server/ingestion/importer"
 )
 
@@ -93,24 +94,15 @@ func (a *API) store(ctx context.Context, u *upload, sources []importer.Source) (
 		}
 	}()
 	job := a.env.Jobs.Begin("import-"+u.status.ID, "import", u.status.Name, "bytes", u.cancel)
-	stop := make(chan struct{})
-	reported := make(chan struct{})
-	go func() {
-		defer close(reported)
-		ticker := time.NewTicker(time.Second)
-		defer ticker.Stop()
-		for {
-			job.Told(min(u.run.Progress().Bytes, u.status.Total), u.status.Total)
-			select {
-			case <-ticker.C:
-			case <-stop:
-				return
-			}
-		}
-	}()
+	reporting := tasks.NewRunner(a.env.Log, nil)
+	reporting.OnEveryNode(tasks.Job{Name: "report on an import", Every: time.Second, Run: func(context.Context) error {
+		job.Told(min(u.run.Progress().Bytes, u.status.Total), u.status.Total)
+		return nil
+	}})
+	job.Told(0, u.status.Total)
+	reporting.Start(ctx)
 	defer func() {
-		close(stop)
-		<-reported
+		reporting.Stop()
 		if errors.Is(err, context.Canceled) {
 			job.Cancel()
 		} else {
