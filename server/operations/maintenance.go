@@ -1,16 +1,20 @@
 package operations
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
 
 	"spoor/cluster/datadir"
@@ -21,6 +25,7 @@ import (
 	"spoor/server/core/httpd"
 	"spoor/server/core/jobs"
 	"spoor/server/core/routing"
+	"spoor/server/core/tasks"
 )
 
 // Maintenance works on the files of this node, not on their content.
@@ -47,7 +52,6 @@ var (
 
 const (
 	maxCompactionTime  = time.Hour
-	maxOperationTime   = 24 * time.Hour // of a verification or a backup
 	maxGrepStrings     = 100
 	maxGrepStringBytes = 1024
 )
@@ -106,25 +110,15 @@ func mergeJob(m *engine.Merge) *jobs.Work {
 
 // postVerify checks every byte of the store while it is in use. With {"grep":[...]} it searches for texts instead.
 func (a *API) postVerify(ctx *fasthttp.RequestCtx, to httpd.Target) error {
-	b, err := a.env.HTTP.ReadBody(ctx, to.MaxBody)
-	if err != nil {
-		return err
-	}
-	defer b.Release()
 	var request struct {
 		Grep []string `json:"grep"`
 	}
-	if len(b.Data) > 0 {
-		if err := api.ReadJSON(b.Data, &request, json.RejectUnknownMembers(true)); err != nil {
-			return err
-		}
+	if err := a.env.HTTP.ReadJSON(ctx, to, &request); err != nil {
+		return err
 	}
 	if request.Grep == nil {
-		return a.runOperation(ctx, operation{
-			kind: "verify",
-			run: func(work context.Context, progress engine.Progress) (any, error) {
-				return a.Maintenance.Verify(work, progress)
-			},
+		return a.runOperation(ctx, "verify", "", func(work context.Context, progress engine.Progress) (any, error) {
+			return a.Maintenance.Verify(work, progress)
 		})
 	}
 	isBadString := func(text string) bool { return text == "" || len(text) > maxGrepStringBytes }
@@ -132,25 +126,17 @@ func (a *API) postVerify(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 		return api.Fail(fasthttp.StatusBadRequest, "bad_grep", "grep must be a list of 1 to %d texts of 1 to %d bytes each",
 			maxGrepStrings, maxGrepStringBytes)
 	}
-	return a.runOperation(ctx, operation{
-		kind: "verify",
-		run: func(work context.Context, progress engine.Progress) (any, error) {
-			return a.Maintenance.Grep(work, request.Grep, progress)
-		},
+	return a.runOperation(ctx, "verify", "", func(work context.Context, progress engine.Progress) (any, error) {
+		return a.Maintenance.Grep(work, request.Grep, progress)
 	})
 }
 
 // postBackup writes a backup to a directory of the server's machine.
 func (a *API) postBackup(ctx *fasthttp.RequestCtx, to httpd.Target) error {
-	b, err := a.env.HTTP.ReadBody(ctx, to.MaxBody)
-	if err != nil {
-		return err
-	}
-	defer b.Release()
 	var request struct {
 		Name string `json:"name"` // a subdirectory of the backup directory
 	}
-	if err := api.ReadJSON(b.Data, &request, json.RejectUnknownMembers(true)); err != nil {
+	if err := a.env.HTTP.ReadJSON(ctx, to, &request); err != nil {
 		return err
 	}
 	if err := httpd.CheckResourceName(request.Name); err != nil {
@@ -162,60 +148,75 @@ func (a *API) postBackup(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	if request.Name == datadir.JournalDir || request.Name == datadir.ProjectsDir {
 		return api.Fail(fasthttp.StatusBadRequest, "bad_name", "the server needs the folder %s for itself; choose another name", request.Name)
 	}
-	run := func(work context.Context, progress engine.Progress) (any, error) {
+	return a.runOperation(ctx, "backup", request.Name, func(work context.Context, progress engine.Progress) (any, error) {
 		wait, cancel := context.WithTimeout(work, 5*time.Second)
 		defer cancel()
 		_ = routing.CatchUp(wait, a.env.HTTP.Cluster) // without a leader, a backup of what is here is better than none
 		return a.Maintenance.Backup(work, request.Name, progress)
-	}
-	return a.runOperation(ctx, operation{kind: "backup", name: request.Name, run: run})
+	})
 }
 
-// operation is long work for an operator. It appears in the list of jobs.
-type operation struct {
-	kind string
-	name string
-	run  func(work context.Context, progress engine.Progress) (any, error)
+// operation is long work for an operator.
+type operation func(work context.Context, progress engine.Progress) (result any, err error)
+
+const (
+	// firstProgress is the time until the first line of progress. Work that fails earlier gets a normal error response.
+	firstProgress    = 100 * time.Millisecond
+	progressInterval = time.Second
+)
+
+type progressLine struct {
+	Done  int64 `json:"done"`
+	Total int64 `json:"total"`
 }
 
-// runOperation responds with a stream of progress, followed by the result. One operation runs at a time.
-func (a *API) runOperation(ctx *fasthttp.RequestCtx, op operation) error {
+// runOperation runs one operation at a time, which appears in the list of jobs. The response has a line of JSON for each second, so
+// that no proxy closes the connection, and a last line with the result:
+//
+//	{"done":1048576,"total":52428800}
+//	{"result":{...}}                     or {"error":{"code":"...","message":"..."}}
+//
+// A response without such a last line was cut off.
+func (a *API) runOperation(ctx *fasthttp.RequestCtx, kind, name string, run operation) error {
 	done, err := a.env.HTTP.Admission.StartOperation()
 	if err != nil {
 		return err
 	}
-	present, stop := a.env.HTTP.WhilePresent(ctx, maxOperationTime)
-	work, cancel := context.WithCancel(present)
-	conn := ctx.Conn() // ctx is reused after the handler has returned
 	path := string(ctx.Path())
-	stream := api.NewProgressStream(func() error { return conn.SetWriteDeadline(time.Now().Add(a.env.HTTP.WriteTimeout)) })
-	job := a.env.Jobs.Begin(op.kind+"-"+strconv.FormatInt(a.env.Now().UnixMilli(), 10), op.kind, op.name, "bytes", cancel)
-	run := func(report func(done, total int64)) (any, error) {
-		defer done() // before the response ends: the client may start the next one
-		result, err := op.run(work, func(done, total int64) {
-			report(done, total)
+	return a.env.HTTP.StreamBody(ctx, "application/x-ndjson", func(work context.Context, w io.Writer) error {
+		work, cancel := context.WithCancel(work)
+		defer cancel()
+		job := a.env.Jobs.Begin(kind+"-"+strconv.FormatInt(a.env.Now().UnixMilli(), 10), kind, name, "bytes", cancel)
+		lines := json.NewEncoder(w)
+		hasLines := false
+		var latest atomic.Pointer[progressLine]
+		var reporting sync.WaitGroup
+		reporting.Go(func() {
+			for wait := firstProgress; tasks.Sleep(work, wait); wait = progressInterval {
+				hasLines = true
+				_ = lines.Encode(cmp.Or(latest.Load(), &progressLine{})) // if the client has left, work ends, too
+			}
+		})
+		result, err := run(work, func(done, total int64) {
+			latest.Store(&progressLine{done, total})
 			job.Told(done, total)
 		})
 		job.End(err)
-		return result, err
-	}
-	describe := func(err error) (code, message string) {
-		a.env.Log.Error("operation failed", "path", path, "error", err)
+		done() // before the response ends: the client may start the next one
+		cancel()
+		reporting.Wait()
+
+		if err == nil {
+			return lines.Encode(map[string]any{"result": result})
+		}
 		f := a.operationFailure(err)
-		return f.Code, f.Message
-	}
-	a.env.HTTP.Go(func() {
-		defer stop()
-		defer cancel()
-		stream.Run(run, describe)
+		if !hasLines {
+			return f
+		}
+		a.env.Log.Error("operation failed", "path", path, "error", err)
+		_, err = w.Write(append(httpd.AppendError(nil, f.Code, f.Message), '\n'))
+		return err
 	})
-	if err := stream.Started(); err != nil {
-		return a.operationFailure(err)
-	}
-	ctx.Response.Header.SetContentType("application/x-ndjson")
-	ctx.Response.Header.Set("X-Content-Type-Options", "nosniff")
-	ctx.Response.SetBodyStream(stream, -1)
-	return nil
 }
 
 // operationFailure describes an error to an operator, who may see details that other clients may not.

@@ -52,7 +52,7 @@ func Register(env *platform.Env, opts Options) {
 		{Method: "GET", Path: "/api/admin/pprof/*", Name: "pprof", Key: auth.Admin, Node: httpd.ThisNode, BeforeReady: true, HTTP: a.getPprof},
 		{Method: "POST", Path: "/api/admin/flush", Name: "flush", Key: auth.Admin, Node: httpd.ThisNode, Audit: "server.flush", HTTP: a.postFlush},
 		{Method: "POST", Path: "/api/admin/compact", Name: "compact", Key: auth.Admin, Node: httpd.ThisNode, Audit: "server.compact", HTTP: a.postCompact},
-		{Method: "POST", Path: "/api/admin/verify", Name: "verify", Key: auth.Admin, Node: httpd.ThisNode, MaxBody: httpd.SmallBody, Audit: "server.verify", HTTP: a.postVerify},
+		{Method: "POST", Path: "/api/admin/verify", Name: "verify", Key: auth.Admin, Node: httpd.ThisNode, MaxBody: httpd.SmallBody, OptionalBody: true, Audit: "server.verify", HTTP: a.postVerify},
 		{Method: "POST", Path: "/api/admin/backup", Name: "backup", Key: auth.Admin, Node: httpd.ThisNode, MaxBody: httpd.SmallBody, Audit: "server.backup", HTTP: a.postBackup},
 		{Method: "GET", Path: "/api/history/*", Name: "history", Key: auth.Admin, JSON: env.Documents.HandleHistory},
 	})

@@ -3,10 +3,10 @@ package keys
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
 
 	"spoor/server/access/members"
@@ -134,13 +134,8 @@ type keyRequest struct {
 
 // postKey creates a key. Its text is in this response only.
 func (a *API) postKey(ctx *fasthttp.RequestCtx, to httpd.Target) error {
-	b, err := a.env.HTTP.ReadBody(ctx, to.MaxBody)
-	if err != nil {
-		return err
-	}
-	defer b.Release()
 	var request keyRequest
-	if err := api.ReadJSON(b.Data, &request, json.RejectUnknownMembers(true)); err != nil {
+	if err := a.env.HTTP.ReadJSON(ctx, to, &request); err != nil {
 		return err
 	}
 	// Two nodes may both create the last allowed key of a name. The order in the log decides: the node
@@ -169,12 +164,9 @@ func (a *API) postKey(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 		return err
 	}
 	live := a.env.HTTP.Keys.Live(key.Name)
-	position := 0
-	for position < len(live) && live[position].ID != key.ID {
-		position++
-	}
+	position := slices.IndexFunc(live, func(k *auth.Key) bool { return k.ID == key.ID })
 	switch {
-	case position == len(live):
+	case position < 0:
 		return api.Fail(fasthttp.StatusConflict, "too_many_documents",
 			"the store has reached its limit of documents; delete saved queries, boards or keys")
 	case position >= maxSameName:

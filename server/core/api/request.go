@@ -1,5 +1,5 @@
 // Package api has what the HTTP API consists of besides its server: requests and errors for handlers that do
-// not know about HTTP, progress streams, the OpenAPI description, and the lists of error codes and metrics in
+// not know about HTTP, the OpenAPI description, and the lists of error codes and metrics in
 // the documentation.
 //
 // On the path of an event or query, package httpd turns an HTTP request into a Request, calls the handler,

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
 
 	"spoor/server/core/admission"
@@ -289,4 +290,17 @@ func (b *Body) Owner() string { return b.ticket.Key() }
 func (b *Body) Restore(ctx *fasthttp.RequestCtx) {
 	ctx.Request.Header.Del(fasthttp.HeaderContentEncoding)
 	ctx.Request.SetBody(b.Data)
+}
+
+// ReadJSON decodes a small body, which must have no unknown members.
+func (s *Server) ReadJSON(ctx *fasthttp.RequestCtx, to Target, into any) error {
+	b, err := s.ReadBody(ctx, to.MaxBody)
+	if err != nil {
+		return err
+	}
+	defer b.Release()
+	if len(b.Data) == 0 && to.OptionalBody {
+		return nil
+	}
+	return api.ReadJSON(b.Data, into, json.RejectUnknownMembers(true))
 }

@@ -10,22 +10,28 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// maxDownloadTime bounds the work for one download.
+// maxDownloadTime bounds the work for one streamed response.
 const maxDownloadTime = 24 * time.Hour
 
-// Download streams what write writes, as one of a limited number of exports. An error before the first piece is returned, to
-// become the response. A later one cuts the response off. write runs after the handler has returned, so it must not use ctx;
-// work ends when the client leaves.
+// Download is StreamBody for one of a limited number of exports.
 func (s *Server) Download(ctx *fasthttp.RequestCtx, contentType string, write func(work context.Context, w io.Writer) error) error {
 	done, err := s.Admission.StartExport()
 	if err != nil {
 		return err
 	}
+	return s.StreamBody(ctx, contentType, func(work context.Context, w io.Writer) error {
+		defer done()
+		return write(work, w)
+	})
+}
+
+// StreamBody responds with what write writes. An error before the first piece is returned, to become the response. A later one
+// cuts the response off. write goes on after the handler has returned, so it must not use ctx; work ends when the client leaves.
+func (s *Server) StreamBody(ctx *fasthttp.RequestCtx, contentType string, write func(work context.Context, w io.Writer) error) error {
 	work, stop := s.WhilePresent(ctx, maxDownloadTime)
 	d := &download{conn: ctx.Conn(), timeout: s.WriteTimeout, started: make(chan struct{}), flushed: time.Now()}
 	d.out, d.in = io.Pipe()
 	s.Go(func() {
-		defer done()
 		defer stop()
 		d.end(write(work, d))
 	})

@@ -42,11 +42,12 @@ type Route struct {
 	Param   parameterKind // how to read the segment that the asterisk stands for
 	MaxBody int           // bytes, before and after decompression; default Options.MaxBodyBytes
 
-	Node        servingNode // which node serves the request; default by Method and Key
-	BeforeReady bool        // served while the node is still starting
-	AnyOrigin   bool        // pages of other websites may send here
-	Restricted  bool        // members with a custom role may use it, too; the handler hides what they must not see
-	RunsQueries bool        // the JSON handler waits until fewer than Options.MaxQueries queries run
+	Node         servingNode // which node serves the request; default by Method and Key
+	OptionalBody bool        // ReadJSON accepts an empty one
+	BeforeReady  bool        // served while the node is still starting
+	AnyOrigin    bool        // pages of other websites may send here
+	Restricted   bool        // members with a custom role may use it, too; the handler hides what they must not see
+	RunsQueries  bool        // the JSON handler waits until fewer than Options.MaxQueries queries run
 
 	// Versioned routes obey If-Match, usually by means of package docstore. Other routes that write refuse it.
 	Versioned bool

@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
@@ -29,7 +28,7 @@ type API struct {
 func Register(env *platform.Env, runner *queries.Runner, exporter Exporter) {
 	a := &API{env: env, runner: runner, exporter: exporter}
 	env.HTTP.Add([]httpd.Route{
-		{Method: "POST", Path: "/api/events/export", Name: "export", Key: auth.Read, MaxBody: 2*httpd.SmallBody + event.ExportLimits().EventBytes, Audit: "event.export", HTTP: a.postExport}, // a cursor may be an event
+		{Method: "POST", Path: "/api/events/export", Name: "export", Key: auth.Read, MaxBody: 2*httpd.SmallBody + event.ExportLimits().EventBytes, OptionalBody: true, Audit: "event.export", HTTP: a.postExport}, // a cursor may be an event
 	})
 }
 
@@ -88,16 +87,9 @@ type exportRequest struct {
 
 // readExport reads the request. format is nil for Parquet.
 func (a *API) readExport(ctx *fasthttp.RequestCtx, to httpd.Target) (spec Spec, format Format, err error) {
-	b, err := a.env.HTTP.ReadBody(ctx, to.MaxBody)
-	if err != nil {
-		return spec, nil, err
-	}
-	defer b.Release()
 	var request exportRequest
-	if len(b.Data) > 0 {
-		if err := api.ReadJSON(b.Data, &request, json.RejectUnknownMembers(true)); err != nil {
-			return spec, nil, err
-		}
+	if err := a.env.HTTP.ReadJSON(ctx, to, &request); err != nil {
+		return spec, nil, err
 	}
 	if err := request.check(); err != nil {
 		return spec, nil, err
