@@ -56,7 +56,7 @@ func (t *Archive) appendIfDue(ctx context.Context, failed *failures) error {
 }
 
 func newOpenDay(view *engine.View, day int32) *Day {
-	return &Day{Version: manifestVersion, Date: dayName(day), Open: true, Sum: hexOf(0), Who: hexOf(0), Erasures: view.Erasures()}
+	return &Day{Version: ManifestVersion, Date: dayName(day), Open: true, Sum: hexOf(0), Who: hexOf(0), Erasures: view.Erasures()}
 }
 
 // appendTo writes the events that were received after all those of d to an additional file. rows is the number of events of the day in the view.
@@ -105,12 +105,8 @@ func (t *Archive) appendTo(ctx context.Context, view *engine.View, d *Day, day i
 
 // writeLate writes the wanted events of a day that were received after a time to a local file. It returns nil if there are none.
 func (t *Archive) writeLate(ctx context.Context, view *engine.View, day int32, after int64, d *Day, wanted func(*event.Row) bool) (*output, error) {
-	q, err := dayQuery(day, nil, after)
-	if err != nil {
-		return nil, err
-	}
 	var file *output
-	err = t.events.Rows(ctx, view, q, func(row *event.Row) error {
+	err := t.eachRow(ctx, view, dayEvents{day: day, after: after}, func(row *event.Row) error {
 		if !wanted(row) {
 			return nil
 		}

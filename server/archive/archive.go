@@ -62,20 +62,11 @@ func (o *Options) setDefaults() {
 	if o.Leads == nil {
 		o.Leads = func() bool { return true }
 	}
-	for _, d := range []struct {
-		value *time.Duration
-		def   time.Duration
-	}{{&o.Delay, 6 * time.Hour}, {&o.EraseWithin, 24 * time.Hour}, {&o.Interval, DefaultInterval}} {
-		if *d.value == 0 {
-			*d.value = d.def
-		}
-	}
-	if o.Every == 0 {
-		o.Every = min(time.Minute, o.Interval)
-	}
-	if o.MinRows == 0 {
-		o.MinRows = DefaultMinRows
-	}
+	o.Delay = cmp.Or(o.Delay, 6*time.Hour)
+	o.EraseWithin = cmp.Or(o.EraseWithin, 24*time.Hour)
+	o.Interval = cmp.Or(o.Interval, DefaultInterval)
+	o.Every = cmp.Or(o.Every, min(time.Minute, o.Interval))
+	o.MinRows = cmp.Or(o.MinRows, DefaultMinRows)
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -313,40 +304,30 @@ func (t *Archive) load(ctx context.Context) error {
 	if err := t.own(ctx); err != nil {
 		return err
 	}
-	days := map[int32]*daily{}
-	err := t.store.List(ctx, manifestDir+"date=", func(o objstore.Object) error {
-		d := &daily{}
-		var found bool
-		var err error
-		d.version, found, err = readJSON(ctx, t.store, o.Key, &d.Day)
-		if errors.Is(err, ErrDamaged) {
-			return fmt.Errorf("%w. Or delete it, and the day is written again from the events of this server", err)
-		}
-		if err != nil || !found {
-			return err
-		}
+	days, err := readDays(ctx, t.store)
+	if errors.Is(err, ErrDamaged) {
+		return fmt.Errorf("%w. Or delete it, and the day is written again from the events of this server", err)
+	}
+	if err != nil {
+		return err
+	}
+	for _, d := range days {
 		for i := range d.Files {
 			if err := t.opts.Keys.Check(d.Files[i].Encryption); err != nil {
 				return err
 			}
 		}
-		day, err := d.day()
-		days[day] = d
-		return err
-	})
-	if err != nil {
-		return err
 	}
 	t.erased, t.persons = Erased{}, Persons{}
-	if t.erasedV, _, err = readJSON(ctx, t.store, erasedKey, &t.erased); err != nil {
+	if t.erasedV, _, err = ReadJSON(ctx, t.store, erasedKey, &t.erased); err != nil {
 		return err
 	}
 	t.status.erased(t.erased.Erasures)
-	if t.personsV, _, err = readJSON(ctx, t.store, personsKey, &t.persons); err != nil {
+	if t.personsV, _, err = ReadJSON(ctx, t.store, personsKey, &t.persons); err != nil {
 		return err
 	}
 	t.governed = governed{}
-	if t.governed.version, _, err = readJSON(ctx, t.store, governanceKey, &t.governed.Governance); err != nil {
+	if t.governed.version, _, err = ReadJSON(ctx, t.store, governanceKey, &t.governed.Governance); err != nil {
 		return err
 	}
 	t.table = nil
@@ -466,7 +447,7 @@ func (t *Archive) commit(ctx context.Context, day int32, d *Day, u urgency) erro
 	d.Changed = stamp(t.opts.Now())
 	slices.SortFunc(d.Files, func(a, b File) int { return cmp.Compare(a.Key, b.Key) })
 	have := cmp.Or(t.days[day], &daily{})
-	next, err := replaceJSON(ctx, t.store, manifestKey(day), d, have.version)
+	next, err := ReplaceJSON(ctx, t.store, manifestKey(day), d, have.version)
 	if err != nil {
 		return err
 	}
@@ -489,8 +470,8 @@ func (d *Day) names(key string) bool {
 
 // replaceErased records that a deletion was applied to all days.
 func (t *Archive) replaceErased(ctx context.Context, index uint64) error {
-	e := Erased{Version: manifestVersion, Erasures: index, At: stamp(t.opts.Now())}
-	version, err := replaceJSON(ctx, t.store, erasedKey, e, t.erasedV)
+	e := Erased{Version: ManifestVersion, Erasures: index, At: stamp(t.opts.Now())}
+	version, err := ReplaceJSON(ctx, t.store, erasedKey, e, t.erasedV)
 	if err != nil {
 		return err
 	}

@@ -63,11 +63,7 @@ func whoIn(view *engine.View, day int32) (rows int64, sum uint64, err error) {
 	keys := make([]uint64, whoRows)
 	users := make([]uint32, whoRows)
 	anons := make([]uint32, whoRows)
-	err = eachSection(view, day, func(s *segment.Section) error {
-		left, n, err := view.Left(s)
-		if err != nil || n == 0 {
-			return err
-		}
+	err = eachSection(view, day, func(s *segment.Section, left scan.Bits, n int) error {
 		rows += int64(n)
 		for from := 0; from < s.Rows(); from += whoRows {
 			to := min(from+whoRows, s.Rows())
@@ -112,39 +108,30 @@ type census struct {
 
 // rowsOf counts the events of a day.
 func rowsOf(view *engine.View, day int32) (rows int64, err error) {
-	err = eachSection(view, day, func(s *segment.Section) error {
-		_, n, err := view.Left(s)
+	err = eachSection(view, day, func(_ *segment.Section, _ scan.Bits, n int) error {
 		rows += int64(n)
-		return err
+		return nil
 	})
 	return rows, err
 }
 
-func eachSection(view *engine.View, day int32, f func(*segment.Section) error) (err error) {
-	for _, r := range view.Segments {
-		r.Days(func(d int32, sections []segment.Section) {
-			if d != day {
-				return
-			}
-			for i := range sections {
-				if s := &sections[i]; err == nil && !view.Gone(s) {
-					err = f(s)
-				}
-			}
-		})
-	}
-	return err
+// eachSection calls f with the sections of a day that have rows which are not deleted: n of them, those in left, or all if that is nil.
+func eachSection(view *engine.View, day int32, f func(s *segment.Section, left scan.Bits, n int) error) error {
+	midnight := int64(day) * segment.MicrosPerDay
+	return (&Selection{From: midnight, To: midnight + segment.MicrosPerDay}).Each(view, func(s *segment.Section) error {
+		left, n, err := view.Left(s)
+		if err != nil || n == 0 {
+			return err
+		}
+		return f(s, left, n)
+	})
 }
 
 // takeCensus counts the events of a day by event, source and hour, and the values of their fields.
 func takeCensus(view *engine.View, day int32) (*census, error) {
 	c := &census{groups: map[group]int{}, paths: map[string]parquet.Paths{}}
 	var x segment.Scratch
-	err := eachSection(view, day, func(s *segment.Section) error {
-		left, n, err := view.Left(s)
-		if err != nil || n == 0 {
-			return err
-		}
+	err := eachSection(view, day, func(s *segment.Section, left scan.Bits, n int) error {
 		c.rows += n
 		keys, sources := make([]uint64, s.Rows()), make([]uint32, s.Rows())
 		if err := s.Keys(keys, 0, s.Rows(), &x); err != nil {
@@ -237,11 +224,7 @@ func hasValueIn(col segment.Column, rows scan.Bits) (bool, error) {
 // pathsOf returns the paths of all events of a day. Unlike a census, it rarely reads rows.
 func pathsOf(view *engine.View, day int32) (parquet.Paths, error) {
 	paths := parquet.Paths{}
-	err := eachSection(view, day, func(s *segment.Section) error {
-		left, n, err := view.Left(s)
-		if err != nil || n == 0 {
-			return err
-		}
+	err := eachSection(view, day, func(s *segment.Section, left scan.Bits, n int) error {
 		return countPaths(s, left, paths)
 	})
 	return paths, err
@@ -266,27 +249,34 @@ func (c *census) schema(events []string) *parquet.Schema {
 	return parquet.NewArchiveSchema(all)
 }
 
-// dayQuery returns the query for the events of a day: with some names, or all if events is nil,
-// received after a time in microseconds.
-func dayQuery(day int32, events []string, after int64) (*parser.Query, error) {
+// dayEvents selects events of a day.
+type dayEvents struct {
+	day   int32
+	names []string // nil means any
+	after int64    // receivedAt, in microseconds; 0 means any
+}
+
+// eachRow calls yield with some events of a view, sorted by time, then eventId.
+func (t *Archive) eachRow(ctx context.Context, view *engine.View, of dayEvents, yield func(*event.Row) error) error {
+	day := of.day
 	text := fmt.Sprintf("events of any from %s to %s", quoteDay(day), quoteDay(day+1))
-	if after != 0 {
-		text += fmt.Sprintf(" where receivedAt > %q", stamp(time.UnixMicro(after)))
+	if of.after != 0 {
+		text += fmt.Sprintf(" where receivedAt > %q", stamp(time.UnixMicro(of.after)))
 	}
 	q, err := parser.Parse(text)
 	if err != nil {
-		return nil, fmt.Errorf("read the events of %s: %w", dayName(day), err)
+		return fmt.Errorf("read the events of %s: %w", dayName(day), err)
 	}
 	if day == segment.Day(lastTime) {
 		q.Range.To = parser.Time{Micros: lastTime + 1}
 	}
-	if events != nil {
+	if of.names != nil {
 		q.Events.Of = parser.EventSel{}
-		for _, name := range events {
+		for _, name := range of.names {
 			q.Events.Of.Alternatives = append(q.Events.Of.Alternatives, parser.EventMatch{Name: name})
 		}
 	}
-	return q, nil
+	return t.events.Rows(ctx, view, q, yield)
 }
 
 func quoteDay(day int32) string { return `"` + dayName(min(day, segment.Day(lastTime))) + `"` }

@@ -160,11 +160,7 @@ func isUnreadable(err error) bool {
 }
 
 func (c *comparison) addView(ctx context.Context) error {
-	q, err := dayQuery(c.day, nil, 0)
-	if err != nil {
-		return err
-	}
-	err = c.archive.events.Rows(ctx, c.view, q, func(row *event.Row) error {
+	err := c.archive.eachRow(ctx, c.view, dayEvents{day: c.day}, func(row *event.Row) error {
 		k := known{id: idOf(row.ID), sum: c.all.add(row), file: inStore, name: c.numberOf(row.Name)}
 		k.place = c.names.list[k.name].count
 		c.names.list[k.name].count++

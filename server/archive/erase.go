@@ -45,12 +45,8 @@ func (t *Archive) same(ctx context.Context, view *engine.View, day int32) (bool,
 		rows, who, err := whoIn(view, day)
 		return rows == t.days[day].Rows && hexOf(who) == t.days[day].Who, err
 	}
-	q, err := dayQuery(day, nil, 0)
-	if err != nil {
-		return false, err
-	}
 	all := sum{}
-	if err := t.events.Rows(ctx, view, q, func(row *event.Row) error { all.add(row); return nil }); err != nil {
+	if err := t.eachRow(ctx, view, dayEvents{day: day}, func(row *event.Row) error { all.add(row); return nil }); err != nil {
 		return false, err
 	}
 	have := &t.days[day].Day
@@ -167,10 +163,6 @@ func (t *Archive) rewriteSome(ctx context.Context, view *engine.View, day int32,
 		slices.Sort(events)
 		events = slices.Compact(events)
 	}
-	q, err := dayQuery(day, events, 0)
-	if err != nil {
-		return err
-	}
 	open := make([]*output, len(targets))
 	defer func() {
 		for _, o := range open {
@@ -179,7 +171,7 @@ func (t *Archive) rewriteSome(ctx context.Context, view *engine.View, day int32,
 	}()
 	schema := count.schema(events)
 	files := c.finder()
-	err = t.events.Rows(ctx, view, q, func(row *event.Row) error {
+	err := t.eachRow(ctx, view, dayEvents{day: day, names: events}, func(row *event.Row) error {
 		i, wanted := to[files.next(row)]
 		if !wanted {
 			return nil

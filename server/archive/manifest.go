@@ -8,14 +8,16 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
 	"spoor/engine/objstore"
+	"spoor/segment"
 )
 
-// manifestVersion is the version of all JSON files of an archive.
-const manifestVersion = 1
+// ManifestVersion is the version of all JSON files of an archive.
+const ManifestVersion = 1
 
 // Day is the manifest of a day. It is replaced atomically, and only by a writer that has read the
 // current version.
@@ -141,8 +143,8 @@ func isIntact(file []byte) bool {
 	return !hasChecksum || bytes.Equal(sum, checksumOf(lines))
 }
 
-// readJSON reads a JSON file of the archive. found is false if it does not exist.
-func readJSON(ctx context.Context, store objstore.Store, key string, into any) (version string, found bool, err error) {
+// ReadJSON reads a JSON file of the archive. found is false if it does not exist.
+func ReadJSON(ctx context.Context, store objstore.Store, key string, into any) (version string, found bool, err error) {
 	b, version, err := store.Read(ctx, key)
 	if errors.Is(err, objstore.ErrMissing) {
 		return "", false, nil
@@ -159,9 +161,9 @@ func readJSON(ctx context.Context, store objstore.Store, key string, into any) (
 	if err := json.Unmarshal(b, &v); err != nil {
 		return "", false, fmt.Errorf("read %s: %w", key, err)
 	}
-	if v.Version != manifestVersion {
+	if v.Version != ManifestVersion {
 		return "", false, fmt.Errorf("read %s: %w: version %d, this program reads version %d", key, ErrVersion,
-			v.Version, manifestVersion)
+			v.Version, ManifestVersion)
 	}
 	if err := json.Unmarshal(b, into); err != nil {
 		return "", false, fmt.Errorf("read %s: %w", key, err)
@@ -169,8 +171,9 @@ func readJSON(ctx context.Context, store objstore.Store, key string, into any) (
 	return version, true, nil
 }
 
-// replaceJSON replaces a JSON file if it still has the given version.
-func replaceJSON(ctx context.Context, store objstore.Store, key string, value any,
+// ReplaceJSON replaces a JSON file if it still has the given version; see objstore.Store.Replace. value must have a
+// member "version" with ManifestVersion.
+func ReplaceJSON(ctx context.Context, store objstore.Store, key string, value any,
 	version string,
 ) (next string, err error) {
 	b, err := json.MarshalIndent(value, "", " ")
@@ -185,42 +188,46 @@ func replaceJSON(ctx context.Context, store objstore.Store, key string, value an
 }
 
 // Days returns the manifests of all days of an archive in order.
-func Days(ctx context.Context, store objstore.Store) ([]Day, error) {
-	var out []Day
-	err := store.List(ctx, manifestDir+"date=", func(o objstore.Object) error {
+func Days(ctx context.Context, store objstore.Store) (list []Day, err error) {
+	days, err := readDays(ctx, store)
+	for _, day := range slices.Sorted(maps.Keys(days)) {
+		list = append(list, days[day].Day)
+	}
+	return list, err
+}
+
+// readDays returns the manifests of all days with their versions.
+func readDays(ctx context.Context, store objstore.Store) (map[int32]*daily, error) {
+	days := map[int32]*daily{}
+	return days, store.List(ctx, manifestDir+"date=", func(o objstore.Object) error {
 		var d Day
-		_, found, err := readJSON(ctx, store, o.Key, &d)
-		if found {
-			out = append(out, d)
+		version, found, err := ReadJSON(ctx, store, o.Key, &d)
+		if err != nil || !found {
+			return err
 		}
-		return err
+		date, err := time.Parse(time.DateOnly, d.Date)
+		if err != nil {
+			return fmt.Errorf("read manifest of %q: invalid date", d.Date)
+		}
+		days[segment.Day(date.UnixMicro())] = &daily{Day: d, version: version}
+		return nil
 	})
-	return out, err
 }
 
 // Sealed reports whether an archive has a day in its final layout.
 func Sealed(ctx context.Context, store objstore.Store, day int32) (bool, error) {
 	var d Day
-	_, found, err := readJSON(ctx, store, manifestKey(day), &d)
+	_, found, err := ReadJSON(ctx, store, manifestKey(day), &d)
 	return found && !d.Open, err
 }
 
 // ReadPersons returns the file with the identity graph, or nil.
 func ReadPersons(ctx context.Context, store objstore.Store) (*Persons, error) {
 	p := &Persons{}
-	if _, found, err := readJSON(ctx, store, personsKey, p); err != nil || !found {
+	if _, found, err := ReadJSON(ctx, store, personsKey, p); err != nil || !found {
 		return nil, err
 	}
 	return p, nil
-}
-
-// day parses the date of a manifest.
-func (d *Day) day() (int32, error) {
-	t, err := time.Parse(time.DateOnly, d.Date)
-	if err != nil {
-		return 0, fmt.Errorf("read manifest of %q: invalid date", d.Date)
-	}
-	return int32(t.Unix() / (24 * 60 * 60)), nil
 }
 
 // retire moves a file from Files to Gone.

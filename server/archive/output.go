@@ -2,11 +2,9 @@ package archive
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"hash"
 	"io"
@@ -153,37 +151,21 @@ func (o *output) finish(day int32, now time.Time) (*File, error) {
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.999999Z07:00") }
 
-// upload uploads and verifies a file. If it already exists after an interrupted attempt, it is only
-// verified.
-func upload(ctx context.Context, store objstore.Store, key string, content io.ReaderAt, size int64, sum string,
-	there map[string]int64,
-) error {
-	if there[key] == size {
-		err := Fetch(ctx, store, key, size, sum, io.Discard)
-		if err == nil || !errors.Is(err, ErrDamaged) && !errors.Is(err, objstore.ErrMissing) {
+// Upload uploads and verifies a file. there has the sizes of files that exist, by key, and can be nil. One that exists after an
+// interrupted attempt is only verified.
+func Upload(ctx context.Context, store objstore.Store, p Part, content io.ReaderAt, there map[string]int64) error {
+	if there[p.Key] == p.Bytes {
+		if err := Fetch(ctx, store, p.Key, p.Bytes, p.SHA256, io.Discard); !isUnreadable(err) {
 			return err
 		}
 	}
-	if err := store.Put(ctx, key, content, size); err != nil {
+	if err := store.Put(ctx, p.Key, content, p.Bytes); err != nil {
 		return err
 	}
-	if err := Fetch(ctx, store, key, size, sum, io.Discard); err != nil {
+	if err := Fetch(ctx, store, p.Key, p.Bytes, p.SHA256, io.Discard); err != nil {
 		return fmt.Errorf("verify uploaded file: %w", err)
 	}
 	return nil
-}
-
-// Upload uploads a file next to the archive and verifies it.
-func Upload(ctx context.Context, store objstore.Store, key string, content []byte) (sum string, err error) {
-	sum = SumOf(content)
-	return sum, upload(ctx, store, key, bytes.NewReader(content), int64(len(content)), sum, nil)
-}
-
-// UploadFile is Upload for a larger file.
-func UploadFile(ctx context.Context, store objstore.Store, key string, content io.ReaderAt, size int64,
-	sum string,
-) error {
-	return upload(ctx, store, key, content, size, sum, nil)
 }
 
 // SumOf returns the SHA-256 in hexadecimal.
@@ -191,21 +173,3 @@ func SumOf(content []byte) string {
 	sum := sha256.Sum256(content)
 	return hex.EncodeToString(sum[:])
 }
-
-// ReadState reads a small JSON file next to the archive and its version; see
-// objstore.Store.Replace.
-func ReadState(ctx context.Context, store objstore.Store, key string,
-	into any,
-) (version string, found bool, err error) {
-	return readJSON(ctx, store, key, into)
-}
-
-// ReplaceState replaces a JSON file if it still has the given version. value must have a member
-// "version" with StateVersion.
-func ReplaceState(ctx context.Context, store objstore.Store, key string, value any, version string) error {
-	_, err := replaceJSON(ctx, store, key, value, version)
-	return err
-}
-
-// StateVersion is the version of all JSON files of an archive.
-const StateVersion = manifestVersion

@@ -4,10 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 
 	"spoor/engine"
 	"spoor/engine/event"
-	"spoor/engine/objstore"
 	"spoor/engine/person"
 	"spoor/server/archive/parquet"
 )
@@ -19,7 +20,7 @@ func (t *Archive) own(ctx context.Context) error {
 		return err
 	}
 	var o owner
-	version, found, err := readJSON(ctx, t.store, ownerKey, &o)
+	version, found, err := ReadJSON(ctx, t.store, ownerKey, &o)
 	switch {
 	case err != nil:
 		return err
@@ -32,7 +33,7 @@ func (t *Archive) own(ctx context.Context) error {
 			return fmt.Errorf("adopt %s: %w", t.store, err)
 		}
 	}
-	_, err = replaceJSON(ctx, t.store, ownerKey, owner{manifestVersion, id}, version)
+	_, err = ReplaceJSON(ctx, t.store, ownerKey, owner{ManifestVersion, id}, version)
 	return err
 }
 
@@ -59,11 +60,7 @@ func (t *Archive) checkStored(ctx context.Context, view *engine.View, day int32,
 		stored = append(stored, known{id: idOf(id)})
 		return true
 	}
-	q, err := dayQuery(day, nil, 0)
-	if err != nil {
-		return err
-	}
-	if err := t.events.Rows(ctx, view, q, func(row *event.Row) error { add(row.ID); return nil }); err != nil {
+	if err := t.eachRow(ctx, view, dayEvents{day: day}, func(row *event.Row) error { add(row.ID); return nil }); err != nil {
 		return err
 	}
 	for _, r := range view.Segments {
@@ -140,60 +137,50 @@ func (t *Archive) adopt(ctx context.Context) error {
 		return err
 	}
 	defer view.Release()
-	days := map[string]*daily{}
-	err = t.store.List(ctx, manifestDir+"date=", func(o objstore.Object) error {
-		d := &daily{}
-		var err error
-		if d.version, _, err = readJSON(ctx, t.store, o.Key, &d.Day); err != nil {
-			return err
-		}
-		day, err := d.day()
-		if err != nil {
-			return err
-		}
+	days, err := readDays(ctx, t.store)
+	if err != nil {
+		return err
+	}
+	for _, day := range slices.Sorted(maps.Keys(days)) {
+		d := days[day]
 		rows, err := rowsOf(view, day)
 		if err == nil && (rows < d.Rows || d.Open) { // new events can make up the number of an open day
 			err = t.checkStored(ctx, view, day, &d.Day)
 		}
-		days[o.Key] = d
-		return err
-	})
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
 	if err := t.governsAlready(ctx); err != nil {
 		return err
 	}
-	for key, d := range days {
+	for day, d := range days {
 		d.Through, d.Erasures = 0, 0
-		if _, err := replaceJSON(ctx, t.store, key, &d.Day, d.version); err != nil {
+		if _, err := ReplaceJSON(ctx, t.store, manifestKey(day), &d.Day, d.version); err != nil {
 			return err
 		}
 	}
 	var e Erased
-	version, found, err := readJSON(ctx, t.store, erasedKey, &e)
-	if err != nil {
+	if err := t.resetIndexes(ctx, erasedKey, &e, &e.Erasures); err != nil {
 		return err
-	}
-	if e.Erasures = 0; found {
-		if _, err := replaceJSON(ctx, t.store, erasedKey, e, version); err != nil {
-			return err
-		}
 	}
 	var g Governance
-	if version, found, err = readJSON(ctx, t.store, governanceKey, &g); err != nil {
+	if err := t.resetIndexes(ctx, governanceKey, &g, &g.Through, &g.Erasures); err != nil {
 		return err
-	}
-	if g.Through, g.Erasures = 0, 0; found {
-		if _, err := replaceJSON(ctx, t.store, governanceKey, g, version); err != nil {
-			return err
-		}
 	}
 	var p Persons
-	if version, found, err = readJSON(ctx, t.store, personsKey, &p); err != nil || !found {
+	return t.resetIndexes(ctx, personsKey, &p, &p.Through, &p.Erasures)
+}
+
+// resetIndexes reads a manifest, if it exists, and replaces it with 0 for some of its fields.
+func (t *Archive) resetIndexes(ctx context.Context, key string, manifest any, indexes ...*uint64) error {
+	version, found, err := ReadJSON(ctx, t.store, key, manifest)
+	if err != nil || !found {
 		return err
 	}
-	p.Through, p.Erasures = 0, 0
-	_, err = replaceJSON(ctx, t.store, personsKey, p, version)
+	for _, index := range indexes {
+		*index = 0
+	}
+	_, err = ReplaceJSON(ctx, t.store, key, manifest, version)
 	return err
 }

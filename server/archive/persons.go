@@ -55,7 +55,7 @@ func (t *Archive) replacePersons(ctx context.Context, u urgency) error {
 	defer file.drop()
 	file.Key = personsDir + "persons-" + file.SHA256[:shaInName] + ".parquet"
 	p := Persons{
-		Version: manifestVersion, Key: file.Key, Rows: file.Rows, Bytes: file.Bytes, SHA256: file.SHA256, Encryption: t.opts.Keys.name(),
+		Version: ManifestVersion, Key: file.Key, Rows: file.Rows, Bytes: file.Bytes, SHA256: file.SHA256, Encryption: t.opts.Keys.name(),
 		Through: view.AppliedIndex, Erasures: view.Erasures(), At: stamp(t.opts.Now()), Gone: old.Gone,
 	}
 	isReplacing := old.Key != "" && old.Key != p.Key
@@ -67,7 +67,7 @@ func (t *Archive) replacePersons(ctx context.Context, u urgency) error {
 			return err
 		}
 	}
-	if t.personsV, err = replaceJSON(ctx, t.store, personsKey, p, t.personsV); err != nil {
+	if t.personsV, err = ReplaceJSON(ctx, t.store, personsKey, p, t.personsV); err != nil {
 		t.days = nil
 		return err
 	}
@@ -122,7 +122,7 @@ func (d *Day) mayMistakePersons(erasures uint64) bool {
 // persons can be nil.
 func DoubtAboutPersons(ctx context.Context, store objstore.Store, days []Day, persons *Persons) (string, error) {
 	var erased Erased
-	if _, _, err := readJSON(ctx, store, erasedKey, &erased); err != nil || persons == nil {
+	if _, _, err := ReadJSON(ctx, store, erasedKey, &erased); err != nil || persons == nil {
 		return "", err
 	}
 	for i := range days {

@@ -55,7 +55,7 @@ func (r *replacedFiles) has(key string) bool {
 // upload uploads and verifies a file, which can be one that was discarded: equal content has the same key.
 func (t *Archive) upload(ctx context.Context, p Part, content io.ReaderAt, there map[string]int64) error {
 	delete(t.replaced.until, p.Key)
-	return upload(ctx, t.store, p.Key, content, p.Bytes, p.SHA256, there)
+	return Upload(ctx, t.store, p, content, there)
 }
 
 // removeReplaced deletes the files whose time has come, after the Iceberg table no longer refers to them.

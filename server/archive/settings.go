@@ -61,7 +61,7 @@ type governed struct {
 // ReadGovernance returns the settings files of an archive, or nil.
 func ReadGovernance(ctx context.Context, store objstore.Store) (*Governance, error) {
 	g := &Governance{}
-	if _, found, err := readJSON(ctx, store, governanceKey, g); err != nil || !found {
+	if _, found, err := ReadJSON(ctx, store, governanceKey, g); err != nil || !found {
 		return nil, err
 	}
 	return g, nil
@@ -187,12 +187,12 @@ func (t *Archive) writeGoverned(ctx context.Context, from *store.Store, through,
 		*have = next
 		return nil
 	}
-	next.Version = manifestVersion
+	next.Version = ManifestVersion
 	next.Through = through
 	next.Erasures = erasures
 	next.At = stamp(now)
 	old := []string{have.Documents.Key, have.Refused.Key, have.DeadLetters.Key, have.Deleted.Key}
-	if next.version, err = replaceJSON(ctx, t.store, governanceKey, next.Governance, have.version); err != nil {
+	if next.version, err = ReplaceJSON(ctx, t.store, governanceKey, next.Governance, have.version); err != nil {
 		t.days = nil
 		return err
 	}
@@ -243,7 +243,7 @@ func (t *Archive) part(ctx context.Context, name, suffix string, write func(io.W
 	if p == have {
 		return p, nil
 	}
-	return p, upload(ctx, t.store, p.Key, stored, p.Bytes, p.SHA256, nil)
+	return p, Upload(ctx, t.store, p, stored, nil)
 }
 
 // governsAlready checks that a store that adopts another one's archive also rejects the ids that

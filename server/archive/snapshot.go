@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"spoor/engine"
+	"spoor/engine/query/scan"
 	"spoor/segment"
 	"spoor/server/archive/parquet"
 )
@@ -54,12 +55,6 @@ const maxSnapshotRows = 2_000_000
 // ErrNoSnapshot is wrapped if the files of the archive cannot stand for the store at present.
 var ErrNoSnapshot = errors.New("the archive cannot answer")
 
-// recentEvents are the events of a day that were received after a time, or all of them if that is 0.
-type recentEvents struct {
-	day   int32
-	after int64
-}
-
 // Snapshot completes the archive with unencrypted files in dir, which the caller deletes. Any goroutine on any node can call it.
 func (t *Archive) Snapshot(ctx context.Context, view *engine.View, sel *Selection, columns parquet.Paths, dir string) (*Snapshot, error) {
 	archived, recent, err := t.divide(ctx, view, sel)
@@ -70,11 +65,8 @@ func (t *Archive) Snapshot(ctx context.Context, view *engine.View, sel *Selectio
 	err = writeLocal(s.Recent, func(out io.Writer) error {
 		w := parquet.NewWriter(out, parquet.NewArchiveSchema(columns), nil)
 		for _, r := range recent {
-			q, err := dayQuery(r.day, slices.Sorted(maps.Keys(sel.Events)), r.after)
-			if err != nil {
-				return err
-			}
-			if err := t.events.Rows(ctx, view, q, w.Add); err != nil {
+			r.names = slices.Sorted(maps.Keys(sel.Events))
+			if err := t.eachRow(ctx, view, r, w.Add); err != nil {
 				return err
 			}
 		}
@@ -90,25 +82,14 @@ func (t *Archive) Snapshot(ctx context.Context, view *engine.View, sel *Selectio
 	if err != nil {
 		return nil, err
 	}
-	return s, t.checkErasures(view)
-}
-
-// checkErasures returns an error if something was deleted since a view was taken. The ids of its events are read from the
-// current identity graph.
-func (t *Archive) checkErasures(view *engine.View) error {
-	now, err := t.events.View()
-	if err != nil {
-		return err
+	if t.mayHaveDeletionsAfter(view.Erasures()) { // the IDs of its events are read from the current identity graph
+		return nil, fmt.Errorf("%w: something was deleted meanwhile", ErrNoSnapshot)
 	}
-	defer now.Release()
-	if now.Erasures() != view.Erasures() {
-		return fmt.Errorf("%w: something was deleted meanwhile", ErrNoSnapshot)
-	}
-	return nil
+	return s, nil
 }
 
 // divide finds out which events are in the archive, and which only in the store.
-func (t *Archive) divide(ctx context.Context, view *engine.View, sel *Selection) (archived []File, recent []recentEvents, err error) {
+func (t *Archive) divide(ctx context.Context, view *engine.View, sel *Selection) (archived []File, recent []dayEvents, err error) {
 	erased, err := t.readErased(ctx) // before the manifests, so that they are at least as new
 	if err != nil {
 		return nil, nil, err
@@ -121,7 +102,7 @@ func (t *Archive) divide(ctx context.Context, view *engine.View, sel *Selection)
 	local := int64(view.Identity.Persons())
 	for _, day := range slices.Sorted(maps.Keys(selected)) {
 		var d Day
-		if _, _, err := readJSON(ctx, t.store, manifestKey(day), &d); err != nil {
+		if _, _, err := ReadJSON(ctx, t.store, manifestKey(day), &d); err != nil {
 			return nil, nil, err
 		}
 		if slices.ContainsFunc(d.Files, func(f File) bool { return f.Encryption != "" }) {
@@ -133,13 +114,13 @@ func (t *Archive) divide(ctx context.Context, view *engine.View, sel *Selection)
 		}
 		isErased := max(d.Erasures, erased) == view.Erasures() && !d.mayMistakePersons(view.Erasures())
 		if d.Rows == 0 || early != d.Rows || !isErased || d.Through > view.AppliedIndex {
-			recent = append(recent, recentEvents{day: day})
+			recent = append(recent, dayEvents{day: day})
 			local += selected[day]
 			continue
 		}
 		archived = append(archived, d.Files...)
 		if late > 0 {
-			recent = append(recent, recentEvents{day, d.Received})
+			recent = append(recent, dayEvents{day: day, after: d.Received})
 			local += late
 		}
 	}
@@ -155,7 +136,7 @@ func (t *Archive) divide(ctx context.Context, view *engine.View, sel *Selection)
 // readErased returns the last deletion of this store that was applied to all days.
 func (t *Archive) readErased(ctx context.Context) (index uint64, err error) {
 	var o owner
-	if _, found, err := readJSON(ctx, t.store, ownerKey, &o); err != nil || !found {
+	if _, found, err := ReadJSON(ctx, t.store, ownerKey, &o); err != nil || !found {
 		return 0, err
 	}
 	id, err := t.opts.Store(ctx)
@@ -166,7 +147,7 @@ func (t *Archive) readErased(ctx context.Context) (index uint64, err error) {
 		return 0, fmt.Errorf("%w: it belongs to another store", ErrNoSnapshot)
 	}
 	var e Erased
-	_, _, err = readJSON(ctx, t.store, erasedKey, &e)
+	_, _, err = ReadJSON(ctx, t.store, erasedKey, &e)
 	return e.Erasures, err
 }
 
@@ -174,12 +155,10 @@ func (t *Archive) readErased(ctx context.Context) (index uint64, err error) {
 func rowsAround(view *engine.View, day int32, d *Day) (early, late int64, err error) {
 	var x segment.Scratch
 	var received []int64
-	err = eachSection(view, day, func(s *segment.Section) error {
-		left, n, err := view.Left(s)
+	err = eachSection(view, day, func(s *segment.Section, left scan.Bits, n int) error {
 		early += int64(n)
-		isOlder := engine.IsFile(s.Reader()) && s.Reader().Meta().LastIndex <= d.Through
-		if err != nil || n == 0 || isOlder {
-			return err
+		if isOlder := engine.IsFile(s.Reader()) && s.Reader().Meta().LastIndex <= d.Through; isOlder {
+			return nil
 		}
 		received = slices.Grow(received[:0], s.Rows())[:s.Rows()]
 		if err := s.Received(received, 0, s.Rows(), &x); err != nil {

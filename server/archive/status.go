@@ -35,7 +35,7 @@ type Status struct {
 	Failures int     `json:"failures"`        // consecutive failed rounds
 }
 
-func (s *status) add(*File) {
+func (s *status) countUpload() {
 	s.mu.Lock()
 	s.Uploaded++
 	s.mu.Unlock()

@@ -15,6 +15,7 @@ import (
 
 	"spoor/engine/deadletter"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/scan"
 	"spoor/engine/query/sql"
 	"spoor/segment"
 	"spoor/server/archive/lakehouse"
@@ -197,11 +198,7 @@ func (a *activity) of(day int32) (string, error) {
 	var x segment.Scratch
 	var sum uint64
 	var keys []uint64
-	err := eachSection(a.view, day, func(s *segment.Section) error {
-		left, n, err := a.view.Left(s)
-		if err != nil || n == 0 {
-			return err
-		}
+	err := eachSection(a.view, day, func(s *segment.Section, left scan.Bits, n int) error {
 		keys = slices.Grow(keys[:0], s.Rows())[:s.Rows()]
 		if err := s.Keys(keys, 0, s.Rows(), &x); err != nil {
 			return err

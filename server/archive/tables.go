@@ -87,7 +87,7 @@ func (t *Archive) writeTable(ctx context.Context, d derived, urgency urgency) (e
 	}()
 	key := tablesDir + d.Name + ".json"
 	var m tableManifest
-	version, _, err := readJSON(ctx, t.store, key, &m)
+	version, _, err := ReadJSON(ctx, t.store, key, &m)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (t *Archive) writeTable(ctx context.Context, d derived, urgency urgency) (e
 		return err
 	}
 	if !maps.Equal(u.have, u.next) {
-		if _, err := replaceJSON(ctx, t.store, key, tableManifest{manifestVersion, u.next}, version); err != nil {
+		if _, err := ReplaceJSON(ctx, t.store, key, tableManifest{ManifestVersion, u.next}, version); err != nil {
 			return err
 		}
 	}

@@ -75,7 +75,7 @@ func (t *Archive) seal(ctx context.Context, view *engine.View, day int32) error 
 	if err != nil {
 		return err
 	}
-	d := &Day{Version: manifestVersion, Date: dayName(day), Through: view.AppliedIndex, Erasures: view.Erasures()}
+	d := &Day{Version: ManifestVersion, Date: dayName(day), Through: view.AppliedIndex, Erasures: view.Erasures()}
 	all := sum{}
 	for _, p := range passes(layout) {
 		if err := t.writePass(ctx, view, day, p, layout, c.schema(p.events), there, d, &all); err != nil {
@@ -102,10 +102,6 @@ func (t *Archive) seal(ctx context.Context, view *engine.View, day int32) error 
 func (t *Archive) writePass(ctx context.Context, view *engine.View, day int32, p pass, layout map[group]place,
 	schema *parquet.Schema, there map[string]int64, d *Day, all *sum,
 ) error {
-	q, err := dayQuery(day, p.events, 0)
-	if err != nil {
-		return err
-	}
 	open := map[place]*output{}
 	defer func() {
 		for _, o := range open {
@@ -117,7 +113,7 @@ func (t *Archive) writePass(ctx context.Context, view *engine.View, day int32, p
 		delete(open, at)
 		return t.publish(ctx, o, day, there, d)
 	}
-	err = t.events.Rows(ctx, view, q, func(row *event.Row) error {
+	err := t.eachRow(ctx, view, dayEvents{day: day, names: p.events}, func(row *event.Row) error {
 		at := layout[group{string(row.Name), string(row.Source), hourOf(row.Time, day)}]
 		if at.rest != p.rest || !p.rest && !p.sources[at.source] {
 			return nil
@@ -131,6 +127,7 @@ func (t *Archive) writePass(ctx context.Context, view *engine.View, day int32, p
 					}
 				}
 			}
+			var err error
 			if o, err = t.shop.output(at, baseFile, schema); err != nil {
 				return err
 			}
@@ -160,7 +157,7 @@ func (t *Archive) publish(ctx context.Context, o *output, day int32, there map[s
 	if err := t.upload(ctx, Part{Key: f.Key, Bytes: f.Bytes, SHA256: f.SHA256}, o.f, there); err != nil {
 		return err
 	}
-	t.status.add(f)
+	t.status.countUpload()
 	d.Files = append(d.Files, *f)
 	return nil
 }

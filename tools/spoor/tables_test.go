@@ -36,9 +36,10 @@ type world struct {
 func (w *world) day(date, sum string) {
 	key := "manifest/date=" + date + ".json"
 	var old archive.Day
-	version, _, err := archive.ReadState(context.Background(), w.store, key, &old)
+	version, _, err := archive.ReadJSON(context.Background(), w.store, key, &old)
 	require.NoError(w.t, err)
-	require.NoError(w.t, archive.ReplaceState(context.Background(), w.store, key, archive.Day{Version: archive.StateVersion, Date: date, Sum: sum}, version))
+	_, err = archive.ReplaceJSON(context.Background(), w.store, key, archive.Day{Version: archive.ManifestVersion, Date: date, Sum: sum}, version)
+	require.NoError(w.t, err)
 }
 
 func (w *world) ask(_ context.Context, query string) (json.RawMessage, error) {

@@ -151,7 +151,7 @@ func (t *warehouseTable) make(ctx context.Context, store objstore.Store, d *arch
 	}
 	key := "manifest/tables/" + t.Name + "/date=" + d.Date + ".json"
 	var old state
-	version, found, err := archive.ReadState(ctx, store, key, &old)
+	version, found, err := archive.ReadJSON(ctx, store, key, &old)
 	if err != nil || found && !fresh && old.Query == text && old.Day == d.Sum {
 		return false, err
 	}
@@ -172,12 +172,14 @@ func (t *warehouseTable) make(ctx context.Context, store objstore.Store, d *arch
 		return false, err
 	}
 	dir := "tables/" + t.Name + "/date=" + d.Date + "/"
-	next := state{Version: archive.StateVersion, Query: text, Day: d.Sum, Rows: len(rows), Bytes: b.Len()}
-	next.Key = dir + "part-" + archive.SumOf(b.Bytes())[:32] + ".parquet"
-	if next.SHA256, err = archive.Upload(ctx, store, next.Key, b.Bytes()); err != nil {
+	next := state{Version: archive.ManifestVersion, Query: text, Day: d.Sum, Rows: len(rows), Bytes: b.Len()}
+	next.SHA256 = archive.SumOf(b.Bytes())
+	next.Key = dir + "part-" + next.SHA256[:32] + ".parquet"
+	part := archive.Part{Key: next.Key, Bytes: int64(b.Len()), SHA256: next.SHA256}
+	if err := archive.Upload(ctx, store, part, bytes.NewReader(b.Bytes()), nil); err != nil {
 		return false, err
 	}
-	if err := archive.ReplaceState(ctx, store, key, next, version); err != nil {
+	if _, err := archive.ReplaceJSON(ctx, store, key, next, version); err != nil {
 		return false, err
 	}
 	// Remove files of earlier or interrupted runs.

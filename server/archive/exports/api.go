@@ -202,7 +202,7 @@ func (x *Exports) status(name string) (s Status, err error) {
 	s.Events = known.events
 	s.Bytes = known.bytes
 	s.Last = known.last
-	erasures, err := x.erasures()
+	erasures, err := x.from.LastDeletion()
 	if err != nil {
 		return s, err
 	}

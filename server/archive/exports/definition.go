@@ -149,11 +149,7 @@ func planOf(d *Definition) (p *plan, err error) {
 	case d.Columns != nil && d.Format == "ndjson":
 		return nil, bad("columns is only supported for csv and parquet; ndjson contains whole events")
 	}
-	if d.Format == "csv" {
-		if _, err := export.NewCSV(d.Columns); err != nil {
-			return nil, bad("%s", err)
-		}
-	}
+
 	return p, nil
 }
 

@@ -43,22 +43,21 @@ type month struct {
 	version string
 }
 
-func (m *month) find(period string) *Part {
-	i, ok := slices.BinarySearchFunc(m.Parts, period,
-		func(p Part, period string) int { return strings.Compare(p.Period, period) })
-	if !ok {
-		return nil
-	}
-	return &m.Parts[i]
+// search returns where the part of a period is, or belongs.
+func (m *month) search(period string) (i int, found bool) {
+	return slices.BinarySearchFunc(m.Parts, period, func(p Part, period string) int { return strings.Compare(p.Period, period) })
+}
+
+func (m *month) has(period string) bool {
+	_, found := m.search(period)
+	return found
 }
 
 // with returns a copy of the manifest with a part.
 func (m *month) with(p Part) Month {
 	next := m.Month
 	next.Parts = slices.Clone(m.Parts)
-	i, there := slices.BinarySearchFunc(next.Parts, p.Period,
-		func(q Part, period string) int { return strings.Compare(q.Period, period) })
-	if there {
+	if i, there := m.search(p.Period); there {
 		next.Parts[i] = p
 	} else {
 		next.Parts = slices.Insert(next.Parts, i, p)
@@ -77,7 +76,7 @@ func readMonths(ctx context.Context, store objstore.Store, name string) (map[str
 		m := &month{}
 		var found bool
 		var err error
-		if m.version, found, err = archive.ReadState(ctx, store, o.Key, &m.Month); err != nil || !found {
+		if m.version, found, err = archive.ReadJSON(ctx, store, o.Key, &m.Month); err != nil || !found {
 			return err
 		}
 		if m.Name != name || manifestKey(name, m.Month.Month) != o.Key ||

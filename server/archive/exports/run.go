@@ -2,6 +2,7 @@ package exports
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -63,7 +64,7 @@ const outputBytes = 256 << 10
 // Exports runs the exports of a store in a single goroutine, Run.
 type Exports struct {
 	definitions *docstore.Collection[Definition]
-	db          *engine.DB
+	from        *store.Store
 	opts        Options
 	raw         objstore.Store
 	store       Store
@@ -97,12 +98,8 @@ func New(raw objstore.Store, from *store.Store, events Store, opts Options) *Exp
 	if opts.FS == nil {
 		opts.FS = vfs.OS()
 	}
-	if opts.EraseWithin == 0 {
-		opts.EraseWithin = 24 * time.Hour
-	}
-	if opts.Every == 0 {
-		opts.Every = 10 * time.Second
-	}
+	opts.EraseWithin = cmp.Or(opts.EraseWithin, 24*time.Hour)
+	opts.Every = cmp.Or(opts.Every, 10*time.Second)
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
@@ -112,7 +109,7 @@ func New(raw objstore.Store, from *store.Store, events Store, opts Options) *Exp
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Exports{opts: opts, raw: raw, store: events, db: from.DB, definitions: docstore.Open(from.Documents, &spec), woken: make(chan struct{}, 1), progress: map[string]progress{}}
+	return &Exports{opts: opts, raw: raw, store: events, from: from, definitions: docstore.Open(from.Documents, &spec), woken: make(chan struct{}, 1), progress: map[string]progress{}}
 }
 
 func (x *Exports) wake() {
@@ -140,11 +137,11 @@ func (x *Exports) Round(ctx context.Context) error {
 		}
 		return nil
 	}
-	erasures, err := x.erasures()
+	erasures, err := x.from.LastDeletion()
 	if err != nil {
 		return err
 	}
-	if _, x.cutoffs, err = x.db.Retention(); err != nil {
+	if _, x.cutoffs, err = x.from.DB.Retention(); err != nil {
 		return err
 	}
 	switch {
@@ -189,15 +186,6 @@ func (x *Exports) Round(ctx context.Context) error {
 	}
 	x.forget()
 	return errors.Join(failures...)
-}
-
-func (x *Exports) erasures() (uint64, error) {
-	view, err := x.store.View()
-	if err != nil {
-		return 0, err
-	}
-	defer view.Release()
-	return view.Erasures(), nil
 }
 
 // firstDay returns the first day with events, or today.
@@ -250,7 +238,7 @@ func (x *Exports) step(ctx context.Context, name string, erasures uint64, erasin
 	count, total := 0, 0
 	p.periods(x.opts.Now(), func(w period) bool {
 		total++
-		if m := x.months[name][monthOf(w.name)]; m != nil && m.find(w.name) != nil {
+		if m := x.months[name][monthOf(w.name)]; m != nil && m.has(w.name) {
 			count++
 		} else if due == nil {
 			due = &w
@@ -377,7 +365,7 @@ func (x *Exports) write(whole context.Context, name string, p *plan, w *period, 
 		if !p.Late { // there, it limits how often a file is tried again
 			part.Written = old.Written
 		}
-	} else if err := archive.UploadFile(ctx, x.raw, part.Key, f, part.Bytes, sum); err != nil {
+	} else if err := archive.Upload(ctx, x.raw, archive.Part{Key: part.Key, Bytes: part.Bytes, SHA256: sum}, f, nil); err != nil {
 		return fmt.Errorf("write %s: %w", w.name, err)
 	}
 	if err := x.commit(ctx, name, part); err != nil {
@@ -404,31 +392,16 @@ func (x *Exports) cancel(ctx context.Context, name string) error {
 
 // content writes the events of a period. For Parquet, the footer has the number of rows.
 func (x *Exports) content(ctx context.Context, p *plan, w *period, out io.Writer) (rows int64, err error) {
-	spec := p.spec(w)
-	var lines export.Format = export.NDJSON{}
+	var format export.Format
 	switch p.Format {
-	case "parquet":
-		return 0, x.store.ExportParquet(ctx, spec, out)
+	case "ndjson":
+		format = export.NDJSON{}
 	case "csv":
-		if lines, err = export.NewCSV(p.Columns); err != nil {
+		if format, err = export.NewCSV(p.Columns); err != nil {
 			return 0, err
 		}
 	}
-	buf := lines.Head(nil)
-	err = x.store.Export(ctx, spec, func(event []byte) error {
-		var err error
-		if buf, err = lines.Line(buf, event); err != nil {
-			return err
-		}
-		rows++
-		_, err = out.Write(buf)
-		buf = buf[:0]
-		return err
-	})
-	if err == nil {
-		_, err = out.Write(buf) // the header, if there was no event
-	}
-	return rows, err
+	return export.Write(ctx, x.store, p.spec(w), format, out)
 }
 
 // commit records a part in the manifest of its month.
@@ -436,18 +409,13 @@ func (x *Exports) commit(ctx context.Context, name string, part Part) error {
 	key := monthOf(part.Period)
 	m := x.months[name][key]
 	if m == nil {
-		m = &month{Month: Month{Version: archive.StateVersion, Name: name, Month: key}}
+		m = &month{Month: Month{Version: archive.ManifestVersion, Name: name, Month: key}}
 	}
 	next := month{Month: m.with(part)}
-	if err := archive.ReplaceState(ctx, x.raw, manifestKey(name, key), next.Month, m.version); err != nil {
+	var err error
+	if next.version, err = archive.ReplaceJSON(ctx, x.raw, manifestKey(name, key), next.Month, m.version); err != nil {
 		return err
 	}
-	var read Month
-	version, _, err := archive.ReadState(ctx, x.raw, manifestKey(name, key), &read)
-	if err != nil {
-		return err
-	}
-	next.version = version
 	x.months[name][key] = &next
 	return nil
 }

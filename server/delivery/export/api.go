@@ -2,7 +2,6 @@ package export
 
 import (
 	"context"
-	"errors"
 	"io"
 	"slices"
 
@@ -43,25 +42,17 @@ func (a *API) postExport(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	if err != nil {
 		return err
 	}
-	if format == nil {
-		return a.env.HTTP.Download(ctx, ParquetType, func(work context.Context, w io.Writer) error {
-			return a.exporter.ExportParquet(work, spec, w)
-		})
-	}
-	return a.env.HTTP.Download(ctx, format.ContentType(), func(work context.Context, w io.Writer) error {
-		pending := format.Head(nil) // with the first line, so that an error before it can still be the response
-		err := a.exporter.Export(work, spec, func(event []byte) (err error) {
-			if pending, err = format.Line(pending, event); err == nil {
-				_, err = w.Write(pending)
-			}
-			pending = pending[:0]
-			return err
-		})
-		if err == nil {
-			_, err = w.Write(pending)
-		}
+	return a.env.HTTP.Download(ctx, contentType(format), func(work context.Context, w io.Writer) error {
+		_, err := Write(work, a.exporter, spec, format, w)
 		return err
 	})
+}
+
+func contentType(format Format) string {
+	if format == nil {
+		return ParquetType
+	}
+	return format.ContentType()
 }
 
 // CheckFilter refuses a condition or a list of event names that is too large.
@@ -110,7 +101,7 @@ func (a *API) readExport(ctx *fasthttp.RequestCtx, to httpd.Target) (spec Spec, 
 			return spec, nil, err
 		}
 		if format, err = NewCSV(request.Columns); err != nil {
-			return spec, nil, faultFailure(err)
+			return spec, nil, err
 		}
 	case "parquet":
 		if len(request.Columns) > maxExportNames {
@@ -123,7 +114,7 @@ func (a *API) readExport(ctx *fasthttp.RequestCtx, to httpd.Target) (spec Spec, 
 			api.Quoted(request.Format))
 	}
 	if spec.After, err = ReadCursor(request.Cursor); err != nil {
-		return spec, nil, faultFailure(err)
+		return spec, nil, err
 	}
 	return spec, format, nil
 }
@@ -155,12 +146,4 @@ func (r *exportRequest) check() error {
 		return api.Fail(fasthttp.StatusBadRequest, "bad_event_name", "events contains an empty name")
 	}
 	return nil
-}
-
-func faultFailure(err error) error {
-	var fault *Fault
-	if errors.As(err, &fault) {
-		return api.Fail(fasthttp.StatusBadRequest, fault.Code, "%s", fault.Message)
-	}
-	return err
 }

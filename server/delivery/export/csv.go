@@ -2,12 +2,14 @@ package export
 
 import (
 	"fmt"
+	"net/http"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"spoor/engine/query/table"
 	"spoor/segment/batch"
+	"spoor/server/core/api"
 )
 
 // CSV writes events as RFC 4180 records. Texts, numbers and literals are written as they were sent,
@@ -33,7 +35,7 @@ func NewCSV(columns []string) (*CSV, error) {
 		columns = eventColumns
 	}
 	if len(columns) > maxColumns {
-		return nil, fault("bad_columns", "columns has more than %d entries", maxColumns)
+		return nil, api.Fail(http.StatusBadRequest, "bad_columns", "columns has more than %d entries", maxColumns)
 	}
 	c := &CSV{names: columns}
 	for _, name := range columns {

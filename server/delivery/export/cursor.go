@@ -1,6 +1,7 @@
 package export
 
 import (
+	"net/http"
 	"strings"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"spoor/engine/event"
+	"spoor/server/core/api"
 )
 
 // ReadCursor parses where to continue an export: the last line of NDJSON, or "TIMESTAMP,EVENTID".
@@ -73,5 +75,5 @@ func position(line []byte, received int64) (*Position, error) {
 }
 
 func badCursor(why string) error {
-	return fault("bad_cursor", `invalid cursor: %.200s; send the last complete line of NDJSON unchanged, or "TIMESTAMP,EVENTID"`, why)
+	return api.Fail(http.StatusBadRequest, "bad_cursor", `invalid cursor: %.200s; send the last complete line of NDJSON unchanged, or "TIMESTAMP,EVENTID"`, why)
 }

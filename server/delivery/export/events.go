@@ -22,7 +22,7 @@ import (
 // Exporter reads stored events.
 type Exporter interface {
 	// Export yields the events that spec selects as JSON objects, ordered by time, then eventId.
-	// A line is valid until yield returns; an error of yield ends the
+	// A line is valid until yield returns; an error of yield ends the export.
 	Export(ctx context.Context, spec Spec, yield func(line []byte) error) error
 	// ExportParquet writes them as one Parquet file.
 	ExportParquet(ctx context.Context, spec Spec, w io.Writer) error
@@ -43,17 +43,23 @@ func (e *Events) Export(ctx context.Context, spec Spec, yield func(line []byte) 
 	if err != nil {
 		return err
 	}
-	left := spec.Limit
-	err = e.runner.Engine.Export(ctx, q, func(line []byte, _ string) error {
-		if err := yield(line); err != nil {
-			return err
-		}
-		left--
-		if left == 0 {
+	yield = limited(spec.Limit, yield)
+	return e.explain(e.runner.Engine.Export(ctx, q, func(line []byte, _ string) error { return yield(line) }))
+}
+
+// limited returns a yield that ends an export after so many events; 0 is no limit.
+func limited[T any](limit int, yield func(T) error) func(T) error {
+	return func(event T) error {
+		err := yield(event)
+		if limit--; err == nil && limit == 0 {
 			return errLimitReached
 		}
-		return nil
-	})
+		return err
+	}
+}
+
+// explain returns the response to what has ended an export, or nil if that is complete.
+func (e *Events) explain(err error) error {
 	if errors.Is(err, errLimitReached) {
 		return nil
 	}
@@ -86,19 +92,8 @@ func (e *Events) ExportParquet(ctx context.Context, spec Spec, w io.Writer) erro
 		return err
 	}
 	out := parquet.NewWriter(w, parquet.NewSchema(paths), nil)
-	left := spec.Limit
-	err = e.runner.Engine.Rows(ctx, view, q, func(row *event.Row) error {
-		if err := out.Add(row); err != nil {
-			return err
-		}
-		left--
-		if left == 0 {
-			return errLimitReached
-		}
-		return nil
-	})
-	if err != nil && !errors.Is(err, errLimitReached) {
-		return e.runner.ReadFailure(err)
+	if err := e.explain(e.runner.Engine.Rows(ctx, view, q, limited(spec.Limit, out.Add))); err != nil {
+		return err
 	}
 	return out.Close()
 }

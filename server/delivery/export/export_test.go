@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/server/core/api"
 	"spoor/server/delivery/export"
 )
 
@@ -29,7 +30,7 @@ func TestACursorIsALineOrATimestampAndAnID(t *testing.T) {
 	}
 	for _, raw := range []string{`7`, `[]`, `"x"`, `"x,"`, `"soon,e1"`, `{}`, `{"eventId":"e1"}`, `{"eventId":1}`, `{"eventId":"e1","eventName":"a","userId":"u","receivedAt":"x"}`} {
 		_, err := export.ReadCursor([]byte(raw))
-		var fault *export.Fault
+		var fault *api.Failure
 		require.ErrorAs(t, err, &fault, raw)
 		require.Equal(t, "bad_cursor", fault.Code)
 	}

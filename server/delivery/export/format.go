@@ -2,7 +2,10 @@
 // disconnect, and continue later.
 package export
 
-import "fmt"
+import (
+	"context"
+	"io"
+)
 
 // Spec selects the events of an export.
 type Spec struct {
@@ -18,15 +21,6 @@ type Spec struct {
 type Position struct {
 	Time    int64 // microseconds since the Unix epoch
 	EventID string
-}
-
-// Fault is an invalid request for an export.
-type Fault struct{ Code, Message string }
-
-func (f *Fault) Error() string { return f.Message }
-
-func fault(code, format string, args ...any) error {
-	return &Fault{code, fmt.Sprintf(format, args...)}
 }
 
 // Format encodes events, given as JSON objects, as lines of text.
@@ -50,4 +44,25 @@ func (NDJSON) Head(dst []byte) []byte { return dst }
 // Line appends the event and a newline.
 func (NDJSON) Line(dst, event []byte) ([]byte, error) {
 	return append(append(dst, event...), '\n'), nil
+}
+
+// Write writes the events of an export in a format, or as Parquet if that is nil. It returns the number of lines; a Parquet
+// file has its number of rows in the footer.
+func Write(ctx context.Context, from Exporter, spec Spec, format Format, w io.Writer) (lines int64, err error) {
+	if format == nil {
+		return 0, from.ExportParquet(ctx, spec, w)
+	}
+	pending := format.Head(nil) // with the first line, so that an error before it can still be the response
+	err = from.Export(ctx, spec, func(event []byte) (err error) {
+		if pending, err = format.Line(pending, event); err == nil {
+			_, err = w.Write(pending)
+		}
+		pending = pending[:0]
+		lines++
+		return err
+	})
+	if err == nil {
+		_, err = w.Write(pending)
+	}
+	return lines, err
 }

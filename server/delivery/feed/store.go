@@ -74,28 +74,19 @@ func (f eventFeed) Read(ctx context.Context, after query.Position, limit int) (*
 		}
 	}
 	page, err := f.runner.Engine.Feed(ctx, f.query, after, limit)
-	if err != nil {
-		return nil, f.runner.ReadFailure(err)
-	}
-	return page, nil
+	return page, f.runner.ReadFailure(err)
 }
 
 // EndedSessions implements Store.
 func (e *events) EndedSessions(ctx context.Context, after query.Position, upTo int64) (*query.SessionsPage, error) {
 	page, err := e.runner.Engine.EndedSessions(ctx, after, upTo)
-	if err != nil {
-		return nil, e.runner.ReadFailure(err)
-	}
-	return page, nil
+	return page, e.runner.ReadFailure(err)
 }
 
 // Cohort implements Store.
 func (e *events) Cohort(ctx context.Context, name string) (*query.Cohort, error) {
 	cohort, err := e.runner.Engine.Cohort(ctx, name)
-	if err != nil {
-		return nil, e.runner.ReadFailure(err)
-	}
-	return cohort, nil
+	return cohort, e.runner.ReadFailure(err)
 }
 
 // FindEvent implements Store.
