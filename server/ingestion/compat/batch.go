@@ -24,7 +24,7 @@ type Batch struct {
 	// Seen is the number of messages in the request.
 	Seen int
 
-	host   Host
+	host   BatchHost
 	vendor string
 	sentID map[int][]byte // ids of messages whose event got another one, see eventID
 	// repaired has what was repaired in each message.
@@ -62,7 +62,7 @@ var batches = sync.Pool{New: func() any { return new(Batch) }}
 
 // NewBatch returns an empty batch for messages of a vendor, the name of its Dialect. It reserves its
 // memory from host.
-func NewBatch(host Host, vendor string) *Batch {
+func NewBatch(host BatchHost, vendor string) *Batch {
 	b := batches.Get().(*Batch)
 	b.host = host
 	b.vendor = vendor
@@ -282,7 +282,7 @@ func (b *Batch) Identify(index int, h *Head, traits []byte, once bool) error {
 			"the message has neither a userId nor an anonymousId, or what this SDK calls them")
 		return nil
 	}
-	empty := len(traits) == 0 || traits[0] != '{' || space(traits, 1) < len(traits) && traits[space(traits, 1)] == '}'
+	empty := len(traits) == 0 || traits[0] != '{' || SkipSpace(traits, 1) < len(traits) && traits[SkipSpace(traits, 1)] == '}'
 	if empty && (len(h.UserID) == 0 || len(h.AnonymousID) == 0) {
 		return nil
 	}
@@ -374,7 +374,7 @@ func (f *Fields) Reset() {
 // again. If the JSON isn't an object, it replaces the whole object, so that the native API rejects
 // it. An empty array is ignored, since PHP encodes an empty map that way.
 func (f *Fields) Base(object []byte) {
-	if len(object) > 1 && object[0] == '[' && object[space(object, 1)] == ']' {
+	if len(object) > 1 && object[0] == '[' && object[SkipSpace(object, 1)] == ']' {
 		object = nil
 	}
 	f.base = object
@@ -459,7 +459,7 @@ func (f *Fields) AppendJSON(dst []byte) []byte {
 	at := len(dst)
 	dst = append(dst, '{')
 	if len(f.base) > 0 {
-		if p := space(f.base, 1); f.base[p] != '}' {
+		if p := SkipSpace(f.base, 1); f.base[p] != '}' {
 			dst = append(append(dst, ','), f.base[p:len(f.base)-1]...)
 		}
 	}

@@ -66,11 +66,11 @@ func BenchmarkRewriting(b *testing.B) {
 			run := c.Find(c.path, true)
 			ctx := &fasthttp.RequestCtx{}
 			ctx.Request.Header.SetMethod("POST")
-			x := &compat.Exchange{Ctx: ctx, Host: rewriting{body: body.Bytes()}}
+			host := rewriting{body: body.Bytes()}
 			b.ReportAllocs()
 			b.SetBytes(int64(body.Len()) / batchEvents)
 			for i := 0; i < b.N; i += batchEvents {
-				if err := run(x); err != nil {
+				if err := run.Serve(ctx, host); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -8,6 +8,7 @@
 package compat
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -35,9 +36,75 @@ type Handler func(x *Exchange) error
 type Exchange struct {
 	Ctx  *fasthttp.RequestCtx
 	Host Host
-	form []byte // JSON of the body, if shared has read it already
+	// Admitted is set once the write key was checked. Source is what it belongs to.
+	Admitted bool
+	Source   string
+
+	frees []func() // release memory
+	form  []byte   // JSON of the body, if Form has read it
 	// fields are the other fields of a form that Form has read.
 	fields fasthttp.Args
+}
+
+// Serve handles a request, and then releases its body and its batch.
+func (run Handler) Serve(ctx *fasthttp.RequestCtx, host Host) error {
+	x := &Exchange{Ctx: ctx, Host: host}
+	defer func() {
+		for _, free := range slices.Backward(x.frees) {
+			free()
+		}
+	}()
+	return run(x)
+}
+
+// hold keeps data from the Host until the handler has returned.
+func (x *Exchange) hold(data []byte, free func(), err error) ([]byte, error) {
+	if err == nil {
+		x.frees = append(x.frees, free)
+	}
+	return data, err
+}
+
+// Body returns the decompressed body, or what Form has read.
+func (x *Exchange) Body() ([]byte, error) {
+	if x.form != nil {
+		return x.form, nil
+	}
+	return x.hold(x.Host.Body(x.Ctx))
+}
+
+// Admit checks the write key of the request, unless that was done before. Without one, the key must be in a header.
+func (x *Exchange) Admit(key []byte) (err error) {
+	if !x.Admitted {
+		x.Source, err = x.Host.Admit(x.Ctx, key)
+		x.Admitted = err == nil
+	}
+	return err
+}
+
+// NewBatch returns an empty batch, which is released with the exchange.
+func (x *Exchange) NewBatch(vendor string) *Batch {
+	b := NewBatch(x.Host, vendor)
+	x.frees = append(x.frees, b.Release)
+	return b
+}
+
+// Store stores a batch like Host.Store. A request without any message, which would have had the key, is admitted here.
+func (x *Exchange) Store(b *Batch) error {
+	if err := x.Admit(nil); err != nil {
+		return err
+	}
+	return x.Host.Store(x.Ctx, b, x.Source)
+}
+
+// BatchHost is what a Batch needs, with or without a server.
+type BatchHost interface {
+	// Reserve reserves memory from the limit for all requests.
+	Reserve(bytes int) (free func(), err error)
+	// Now returns the time of receipt.
+	Now() time.Time
+	// NewID returns a random id.
+	NewID() string
 }
 
 // Host is the server. Handlers return its errors unchanged.
@@ -49,20 +116,15 @@ type Host interface {
 	Body(ctx *fasthttp.RequestCtx) (data []byte, free func(), err error)
 	// Inflate decompresses a value inside a body.
 	Inflate(packed []byte) (data []byte, free func(), err error)
-	// Reserve reserves memory from the limit for all requests.
-	Reserve(bytes int) (free func(), err error)
 	// Store stores a batch durably, and adds what is rejected to the batch's rejections. If the
 	// server is overloaded, it waits before it fails.
 	Store(ctx *fasthttp.RequestCtx, b *Batch, source string) error
 	// Ready returns an error if the server can't accept events.
 	Ready() error
-	// Now returns the time of receipt.
-	Now() time.Time
-	// NewID returns a random id.
-	NewID() string
 	// Visitor returns an id for a visitor whose client has none, since it may not store any. It is the
 	// same for a day.
 	Visitor(ctx *fasthttp.RequestCtx, source string, v Visitor) (id []byte, err error)
+	BatchHost
 	FlagHost
 }
 
@@ -198,9 +260,6 @@ func (m *Mounted) Names() (names []string) {
 func KeyOf(h *fasthttp.RequestHeader) []byte {
 	return auth.FromAuthorization(h.Peek(fasthttp.HeaderAuthorization))
 }
-
-// JSONType is the content type of JSON responses.
-const JSONType = "application/json; charset=utf-8"
 
 // Answer writes a response.
 func (x *Exchange) Answer(contentType string, body []byte) error {

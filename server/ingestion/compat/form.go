@@ -12,13 +12,10 @@ import (
 // have used: JSON, gzip, base64 of either, or a form with any of these in the field data, which a
 // GET request has in its query. The format is detected from the content, not from headers or
 // parameters.
-func (x *Exchange) Form() (data []byte, free func(), err error) {
-	if x.form != nil {
-		return x.form, func() {}, nil
-	}
-	data, free, err = x.Host.Body(x.Ctx)
-	if err != nil {
-		return nil, nil, err
+func (x *Exchange) Form() ([]byte, error) {
+	data, err := x.Body()
+	if err != nil || x.form != nil {
+		return data, err
 	}
 	if len(data) == 0 {
 		data = bytes.Clone(x.Ctx.QueryArgs().Peek("data"))
@@ -31,17 +28,10 @@ func (x *Exchange) Form() (data []byte, free func(), err error) {
 		data, err = fromBase64(data)
 	}
 	if err == nil && decompress.DetectEncoding(data) != decompress.Identity {
-		var also func()
-		outer := free
-		if data, also, err = x.Host.Inflate(data); err == nil {
-			free = func() { also(); outer() }
-		}
+		data, err = x.hold(x.Host.Inflate(data))
 	}
-	if err != nil {
-		free()
-		return nil, nil, err
-	}
-	return bytes.TrimPrefix(data, []byte("\xef\xbb\xbf")), free, nil
+	x.form = bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
+	return x.form, err
 }
 
 // Param returns a parameter of the query or, after Form, a field of the form.

@@ -71,7 +71,7 @@ type host struct {
 func (h *host) serve(ctx *fasthttp.RequestCtx, endpoint Dialect, run Handler) {
 	var err error
 	if ctx.IsGet() || ctx.IsHead() || ctx.IsPost() {
-		err = run(&Exchange{Ctx: ctx, Host: h})
+		err = run.Serve(ctx, h)
 	} else {
 		ctx.Response.Header.Set("Allow", httpd.ProtocolMethods)
 		err = api.Fail(fasthttp.StatusMethodNotAllowed, "method_not_allowed", "this path supports %s", httpd.ProtocolMethods)

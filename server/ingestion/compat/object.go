@@ -74,11 +74,11 @@ func Repair(message []byte) (valid []byte, repairs event.Repairs, rej *event.Rej
 // Split appends the members of a JSON object to dst. It only finds where values end; use Check to
 // validate them.
 func Split(dst Object, value []byte) (Object, error) {
-	p := space(value, 0)
+	p := SkipSpace(value, 0)
 	if p >= len(value) || value[p] != '{' {
 		return nil, errNotObject
 	}
-	if p = space(value, p+1); p < len(value) && value[p] == '}' {
+	if p = SkipSpace(value, p+1); p < len(value) && value[p] == '}' {
 		return dst, end(value, p+1)
 	}
 	for {
@@ -94,11 +94,11 @@ func Split(dst Object, value []byte) (Object, error) {
 			}
 			m.Name = plain
 		}
-		if p = space(value, nameEnd); p >= len(value) || value[p] != ':' {
+		if p = SkipSpace(value, nameEnd); p >= len(value) || value[p] != ':' {
 			return nil, errMalformed
 		}
-		from := space(value, p+1)
-		if p = skip(value, from); p < 0 {
+		from := SkipSpace(value, p+1)
+		if p = SkipValue(value, from); p < 0 {
 			return nil, errMalformed
 		}
 		m.Value = value[from:p]
@@ -106,12 +106,12 @@ func Split(dst Object, value []byte) (Object, error) {
 			return nil, errTooMany
 		}
 		dst = append(dst, m)
-		if p = space(value, p); p >= len(value) {
+		if p = SkipSpace(value, p); p >= len(value) {
 			return nil, errMalformed
 		}
 		switch value[p] {
 		case ',':
-			p = space(value, p+1)
+			p = SkipSpace(value, p+1)
 		case '}':
 			return dst, end(value, p+1)
 		default:
@@ -123,27 +123,27 @@ func Split(dst Object, value []byte) (Object, error) {
 // Each calls f for each value of a JSON array until f returns an error. Like Split, it doesn't
 // validate the values.
 func Each(value []byte, f func(index int, item []byte) error) error {
-	p := space(value, 0)
+	p := SkipSpace(value, 0)
 	if p >= len(value) || value[p] != '[' {
 		return errNotArray
 	}
-	if p = space(value, p+1); p < len(value) && value[p] == ']' {
+	if p = SkipSpace(value, p+1); p < len(value) && value[p] == ']' {
 		return end(value, p+1)
 	}
 	for i := 0; ; i++ {
-		to := skip(value, p)
+		to := SkipValue(value, p)
 		if to < 0 {
 			return errMalformed
 		}
 		if err := f(i, value[p:to]); err != nil {
 			return err
 		}
-		if p = space(value, to); p >= len(value) {
+		if p = SkipSpace(value, to); p >= len(value) {
 			return errMalformed
 		}
 		switch value[p] {
 		case ',':
-			p = space(value, p+1)
+			p = SkipSpace(value, p+1)
 		case ']':
 			return end(value, p+1)
 		default:
@@ -162,13 +162,14 @@ var (
 
 // end checks that only white space follows.
 func end(b []byte, p int) error {
-	if space(b, p) < len(b) {
+	if SkipSpace(b, p) < len(b) {
 		return errMalformed
 	}
 	return nil
 }
 
-func space(b []byte, p int) int {
+// SkipSpace returns the index after the white space at p.
+func SkipSpace(b []byte, p int) int {
 	for p < len(b) && (b[p] == ' ' || b[p] == '\n' || b[p] == '\t' || b[p] == '\r') {
 		p++
 	}
@@ -191,8 +192,8 @@ func stringEnd(b []byte, p int) int {
 	return -1
 }
 
-// skip returns the index after the value at p, or -1 if the value is incomplete.
-func skip(b []byte, p int) int {
+// SkipValue returns the index after the value at p, or -1 if the value is incomplete.
+func SkipValue(b []byte, p int) int {
 	for from, depth := p, 0; p < len(b); {
 		switch b[p] {
 		case '"':
@@ -364,4 +365,14 @@ func Unset(set, unset []byte) []byte {
 		}
 	}
 	return traits.AppendJSON(nil)
+}
+
+// First returns the first value that is not empty, or nil.
+func First(values ...[]byte) []byte {
+	for _, value := range values {
+		if len(value) > 0 {
+			return value
+		}
+	}
+	return nil
 }

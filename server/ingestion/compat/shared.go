@@ -24,12 +24,11 @@ type shared struct {
 
 // serve passes the request to the protocol to which its body belongs.
 func (s *shared) serve(x *Exchange) error {
-	data, free, err := x.Form()
+	data, err := x.Form()
 	if err != nil {
 		return err
 	}
-	defer free()
-	x.form = data
+
 	body := firstObject(data)
 	for _, d := range s.others {
 		if d.Claims(s.path, body) {
@@ -51,22 +50,11 @@ func firstObject(data []byte) Object {
 		first = item
 		return errEnough
 	})
-	body, err = Split(nil, first)
-	if err != nil {
-		return nil
-	}
+	body, _ = Split(nil, first) // nil unless it is an object
 	return body
 }
 
 var errEnough = errors.New("stop after the first")
-
-// Body returns the body of the request like Host.Body, or the body that was already read.
-func (x *Exchange) Body() (data []byte, free func(), err error) {
-	if x.form != nil {
-		return x.form, func() {}, nil
-	}
-	return x.Host.Body(x.Ctx)
-}
 
 // jsonOf reports whether data starts like a JSON object or array.
 func jsonOf(data []byte) bool {

@@ -5,9 +5,10 @@ import (
 	"encoding/binary"
 	"strconv"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 	"golang.org/x/text/encoding"
+
+	"spoor/server/ingestion/compat"
 )
 
 // idSpace is the UUID namespace of generated eventIds.
@@ -102,61 +103,43 @@ func findID(line []byte) idPlace {
 	if bytes.HasPrefix(line, []byte(usual)) && len(line) > len(usual) && line[len(usual)] != '"' {
 		return idPlace{present: true}
 	}
-	i := skipSpace(line, 0)
+	i := compat.SkipSpace(line, 0)
 	if i == len(line) || line[i] != '{' {
 		return idPlace{}
 	}
 	first := i + 1
-	i = skipSpace(line, first)
+	i = compat.SkipSpace(line, first)
 	if i < len(line) && line[i] == '}' {
 		return idPlace{at: first, empty: true}
 	}
 	for i < len(line) && line[i] == '"' {
-		keyEnd := skipString(line, i)
-		value := skipSpace(line, keyEnd)
+		keyEnd, _ := stringEnd(line, i)
+		value := compat.SkipSpace(line, keyEnd)
 		if value >= len(line) || line[value] != ':' {
 			return idPlace{}
 		}
-		value = skipSpace(line, value+1)
-		end := skipValue(line, value)
-		if isEventID(line[i:keyEnd]) {
+		value = compat.SkipSpace(line, value+1)
+		end := compat.SkipValue(line, value)
+		if end < 0 {
+			return idPlace{}
+		}
+		if string(compat.String(line[i:keyEnd])) == "eventId" {
 			switch string(line[value:end]) {
 			case "null", `""`:
 				return idPlace{at: value, until: end}
 			}
 			return idPlace{present: true}
 		}
-		i = skipSpace(line, end)
+		i = compat.SkipSpace(line, end)
 		if i >= len(line) || line[i] != ',' {
 			break
 		}
-		i = skipSpace(line, i+1)
+		i = compat.SkipSpace(line, i+1)
 	}
 	if i >= len(line) || line[i] != '}' {
 		return idPlace{}
 	}
 	return idPlace{at: first}
-}
-
-func isEventID(key []byte) bool {
-	if bytes.IndexByte(key, '\\') < 0 {
-		return string(key) == `"eventId"`
-	}
-	text, err := jsontext.AppendUnquote(nil, key)
-	return err == nil && string(text) == "eventId"
-}
-
-func skipSpace(line []byte, i int) int {
-	for i < len(line) && (line[i] == ' ' || line[i] == '\t' || line[i] == '\r') {
-		i++
-	}
-	return i
-}
-
-// skipString returns the index after the string that starts at i.
-func skipString(line []byte, i int) int {
-	end, _ := stringEnd(line, i)
-	return end
 }
 
 // stringEnd returns the index after the string that starts at i. closed reports whether the string ends
@@ -171,34 +154,4 @@ func stringEnd(text []byte, i int) (end int, closed bool) {
 		}
 	}
 	return len(text), false
-}
-
-// skipValue returns the index after the value that starts at i.
-func skipValue(line []byte, i int) int {
-	depth := 0
-	for i < len(line) {
-		switch line[i] {
-		case '"':
-			i = skipString(line, i)
-			if depth == 0 {
-				return i
-			}
-			continue
-		case '{', '[':
-			depth++
-		case '}', ']':
-			if depth == 0 {
-				return i
-			}
-			if depth--; depth == 0 {
-				return i + 1
-			}
-		case ',', ' ', '\t':
-			if depth == 0 {
-				return i
-			}
-		}
-		i++
-	}
-	return i
 }

@@ -69,7 +69,7 @@ func readGA4(b *compat.Batch, record []byte) error {
 	context.SetString("device", device.ID("category"))
 	context.SetString("os", device.ID("operating_system"))
 	context.SetString("locale", device.ID("language"))
-	context.SetString("browser", firstString(device.Object("web_info").ID("browser"), device.ID("browser")))
+	context.SetString("browser", compat.First(device.Object("web_info").ID("browser"), device.ID("browser")))
 	place := e.Object("geo")
 	context.SetString("country", countryCode(place.ID("country")))
 	context.SetString("region", place.ID("region"))
@@ -84,34 +84,25 @@ func readGA4(b *compat.Batch, record []byte) error {
 	return b.Event(index, &head, &properties, &context)
 }
 
-func firstString(values ...[]byte) []byte {
-	for _, text := range values {
-		if len(text) > 0 {
-			return text
-		}
-	}
-	return nil
-}
-
 // keyedValues returns a list such as [{"key":"page","value":{"string_value":"/"}}] as an object.
 func keyedValues(list []byte) compat.Object {
 	var out compat.Object
-	if !bytes.HasPrefix(list, []byte{'['}) {
-		return nil
-	}
-	_ = compat.Each(list, func(_ int, item []byte) error { // valid, as part of the record
-		pair, err := compat.Split(nil, item)
-		if err != nil {
-			return nil //nolint:nilerr // it has no key
+	eachPair(list, func(key []byte, value compat.Object) {
+		if typed := typedValue(value); len(key) > 0 && typed != nil {
+			out = out.With(string(key), typed)
 		}
-		if key := pair.ID("key"); len(key) > 0 {
-			if value := typedValue(pair.Object("value")); value != nil {
-				out = out.With(string(key), value)
-			}
+	})
+	return out
+}
+
+// eachPair calls f with the keys and values of such a list. Anything else has none.
+func eachPair(list []byte, f func(key []byte, value compat.Object)) {
+	_ = compat.Each(list, func(_ int, item []byte) error { // valid, as part of the record
+		if pair, err := compat.Split(nil, item); err == nil {
+			f(pair.ID("key"), pair.Object("value"))
 		}
 		return nil
 	})
-	return out
 }
 
 // typedValue returns the member that is set. BigQuery exports whole numbers as text.
@@ -130,21 +121,11 @@ func typedValue(value compat.Object) []byte {
 // traitsSetBy returns the user properties that the event at a time has set.
 func traitsSetBy(e compat.Object, micros int64) compat.Object {
 	var traits compat.Object
-	list := e.Get("user_properties")
-	if !bytes.HasPrefix(list, []byte{'['}) {
-		return nil
-	}
-	_ = compat.Each(list, func(_ int, item []byte) error { // valid, as part of the record
-		pair, err := compat.Split(nil, item)
-		if err != nil {
-			return nil //nolint:nilerr // it has no key
-		}
-		value := pair.Object("value")
+	eachPair(e.Get("user_properties"), func(key []byte, value compat.Object) {
 		setAt, err := strconv.ParseInt(string(value.ID("set_timestamp_micros")), 10, 64)
 		if typed := typedValue(value); err == nil && setAt >= micros-time.Second.Microseconds() && typed != nil {
-			traits = traits.With(string(pair.ID("key")), typed)
+			traits = traits.With(string(key), typed)
 		}
-		return nil
 	})
 	return traits
 }

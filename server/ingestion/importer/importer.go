@@ -83,12 +83,8 @@ type Import struct {
 
 // New prepares an import.
 func New(to Destination, config Config) *Import {
-	if config.Connections == 0 {
-		config.Connections = DefaultConnections
-	}
-	if config.BatchLines == 0 {
-		config.BatchLines = DefaultBatchLines
-	}
+	config.Connections = cmp.Or(config.Connections, DefaultConnections)
+	config.BatchLines = cmp.Or(config.BatchLines, DefaultBatchLines)
 	if config.Now == nil {
 		config.Now = time.Now
 	}
@@ -268,10 +264,10 @@ func (m *Import) readAll(ctx context.Context, index int, s Source, full, free ch
 		for item := range itemsOf(event) {
 			m.events.Add(1)
 			if len(b.ends) == m.config.BatchLines || len(b.ends) > 0 && len(b.data)+len(item) > maxBatchBytes {
-				if err := m.pace(ctx, len(b.ends)); err != nil {
+				if err := m.finish(ctx, b, full, free); err != nil {
 					return err
 				}
-				if b, err = hand(ctx, b, full, free); err != nil {
+				if b, err = take(ctx, free); err != nil {
 					return err
 				}
 				b.reset(index, s.Name, events.unit())
@@ -295,7 +291,7 @@ func (m *Import) reject(b *importBatch, bad *recordError) error {
 	}, bad.text)
 }
 
-// finish passes on the last batch of a source.
+// finish passes on a batch, unless it is empty.
 func (m *Import) finish(ctx context.Context, b *importBatch, full, free chan *importBatch) error {
 	if len(b.ends) == 0 {
 		free <- b
@@ -304,7 +300,12 @@ func (m *Import) finish(ctx context.Context, b *importBatch, full, free chan *im
 	if err := m.pace(ctx, len(b.ends)); err != nil {
 		return err
 	}
-	return put(ctx, b, full)
+	select {
+	case full <- b:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // pace waits until it may send this many events.
@@ -316,25 +317,6 @@ func (m *Import) pace(ctx context.Context, events int) error {
 		return errors.Join(context.Cause(ctx), err)
 	}
 	return nil
-}
-
-// hand passes on a full batch and returns an empty one.
-func hand(ctx context.Context, b *importBatch, full chan<- *importBatch,
-	free <-chan *importBatch,
-) (*importBatch, error) {
-	if err := put(ctx, b, full); err != nil {
-		return nil, err
-	}
-	return take(ctx, free)
-}
-
-func put(ctx context.Context, b *importBatch, full chan<- *importBatch) error {
-	select {
-	case full <- b:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 func take(ctx context.Context, free <-chan *importBatch) (*importBatch, error) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
-	"github.com/valyala/fasthttp"
 
 	"spoor/server/ingestion/compat"
 	"spoor/server/ingestion/compat/amplitude"
@@ -96,31 +95,11 @@ func withObjects(record []byte) []byte {
 	return members.AppendJSON(nil)
 }
 
-// offline is a compat.Host without a server.
-type offline struct {
-	compat.FlagHost // nil: an import evaluates no flags
-}
-
-var errOffline = errors.New("an import has no server")
-
-func (offline) Admit(*fasthttp.RequestCtx, []byte) (string, error) { return "", errOffline }
-
-func (offline) Body(*fasthttp.RequestCtx) (data []byte, free func(), err error) {
-	return nil, nil, errOffline
-}
-
-func (offline) Inflate([]byte) (data []byte, free func(), err error) { return nil, nil, errOffline }
+// offline is a compat.BatchHost without a server.
+type offline struct{}
 
 func (offline) Reserve(int) (free func(), err error) { return func() {}, nil }
 
-func (offline) Store(*fasthttp.RequestCtx, *compat.Batch, string) error { return errOffline }
-
-func (offline) Ready() error { return errOffline }
-
 func (offline) Now() time.Time { return time.Now() }
-
-func (offline) Visitor(*fasthttp.RequestCtx, string, compat.Visitor) (id []byte, err error) {
-	return nil, errOffline
-}
 
 func (offline) NewID() string { return uuid.NewString() }

@@ -12,6 +12,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/event"
+	"spoor/server/core/httpd"
 	"spoor/server/ingestion/compat"
 )
 
@@ -88,36 +89,33 @@ type taking struct {
 }
 
 func take(x *compat.Exchange) error {
-	data, free, err := x.Body()
+	data, err := x.Body()
 	if err != nil {
 		return err
 	}
-	defer free()
 	body, err := compat.Split(nil, data)
 	if err != nil {
 		return err
 	}
-	source, err := x.Host.Admit(x.Ctx, body.ID("api_key"))
-	if err != nil {
+	if err := x.Admit(body.ID("api_key")); err != nil {
 		return err
 	}
 	events := body.Get("events")
 	if events == nil {
 		return compat.BadRequest(event.CodeMalformed, `the body must be an object with an array of events in "events"`)
 	}
-	b := compat.NewBatch(x.Host, vendor)
-	defer b.Release()
+	b := x.NewBatch(vendor)
 	t := taking{batch: b}
 	t.sentAt, _ = compat.Time(body.Get("client_upload_time"))
 	if err := compat.Each(events, func(_ int, item []byte) error { return t.item(item) }); err != nil {
 		return err
 	}
-	if err := x.Host.Store(x.Ctx, b, source); err != nil {
+	if err := x.Store(b); err != nil {
 		return err
 	}
 	answer := fmt.Appendf(nil, `{"code":200,"events_ingested":%d,"payload_size_bytes":%d,"server_upload_time":%d`,
 		b.Seen-len(b.Refused), len(data), x.Host.Now().UnixMilli())
-	return x.Answer(compat.JSONType, append(b.AppendRefused(answer), '}'))
+	return x.Answer(httpd.JSONType, append(b.AppendRefused(answer), '}'))
 }
 
 // item adds an event.

@@ -12,6 +12,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/event"
+	"spoor/server/core/httpd"
 	"spoor/server/ingestion/compat"
 )
 
@@ -100,31 +101,20 @@ func take(x *compat.Exchange, timed bool) error {
 
 // each calls item for each value of a JSON array or NDJSON body, and stores the result.
 func each(x *compat.Exchange, item func(t *taking, item []byte) error) error {
-	data, free, err := x.Form()
+	data, err := x.Form()
 	if err != nil {
 		return err
 	}
-	defer free()
-	b := compat.NewBatch(x.Host, vendor)
-	defer b.Release()
+	b := x.NewBatch(vendor)
 	t := taking{batch: b}
 	data = bytes.TrimSpace(data)
-	var source string
-	admitted := false
 	add := func(_ int, value []byte) error {
-		if !admitted {
+		if !x.Admitted {
 			first, _ := compat.Split(nil, value) // only an object can have a key
-			key := first.ID("$token", "token")
-			if len(key) == 0 {
-				key = first.Object("properties").ID("token")
-			}
-			if len(key) == 0 {
-				key = x.Ctx.QueryArgs().Peek("api_key")
-			}
-			if source, err = x.Host.Admit(x.Ctx, key); err != nil {
+			key := compat.First(first.ID("$token", "token"), first.Object("properties").ID("token"), x.Ctx.QueryArgs().Peek("api_key"))
+			if err := x.Admit(key); err != nil {
 				return err
 			}
-			admitted = true
 		}
 		return item(&t, value)
 	}
@@ -140,20 +130,18 @@ func each(x *compat.Exchange, item func(t *taking, item []byte) error) error {
 			}
 		}
 	}
-	if err == nil && !admitted { // an empty array
-		source, err = x.Host.Admit(x.Ctx, nil)
-	}
+
 	if err != nil {
 		return err
 	}
-	if err := x.Host.Store(x.Ctx, b, source); err != nil {
+	if err := x.Store(b); err != nil {
 		return err
 	}
 	switch {
 	case string(x.Param("strict")) == "1":
-		return x.Answer(compat.JSONType, t.answer())
+		return x.Answer(httpd.JSONType, t.answer())
 	case string(x.Param("verbose")) == "1":
-		return x.Answer(compat.JSONType, []byte(`{"error":null,"status":1}`))
+		return x.Answer(httpd.JSONType, []byte(`{"error":null,"status":1}`))
 	}
 	return x.Answer("text/plain; charset=utf-8", []byte("1")) // clients compare the text
 }
@@ -222,10 +210,7 @@ func (t *taking) item(item []byte, timed bool) error {
 	}
 	if len(insert) > 0 {
 		// Exports may have the distinct_id of the merged person, but the device stays.
-		who := t.said.ID("$device_id")
-		if len(who) == 0 {
-			who = distinct
-		}
+		who := compat.First(t.said.ID("$device_id"), distinct)
 		head.ID = eventID(head.Name, head.Time, who, insert)
 	}
 	if len(head.UserID) == 0 && len(head.AnonymousID) == 0 {
@@ -305,10 +290,7 @@ func groups(x *compat.Exchange) error {
 		t.props.Reset()
 		t.props.SetString("groupType", key)
 		t.props.SetString("groupId", id)
-		set := o.Get("$set")
-		if set == nil {
-			set = o.Get("$set_once")
-		}
+		set := compat.First(o.Get("$set"), o.Get("$set_once"))
 		t.props.Set("traits", compat.Unset(set, o.Get("$unset")))
 		return t.batch.Event(index, &head, &t.props, nil)
 	})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strconv"
 
+	"spoor/server/core/httpd"
 	"spoor/server/ingestion/compat"
 )
 
@@ -12,22 +13,19 @@ import (
 //
 //	{"results":{"<uuid>":{"result":"ok"},"<uuid>":{"result":"drop","details":"<code>: <message>"}}}
 func captureV1(x *compat.Exchange) error {
-	source, err := x.Host.Admit(x.Ctx, nil) // finds the key in the header
+	if err := x.Admit(nil); err != nil { // finds the key in the header
+		return err
+	}
+	data, err := x.Form()
 	if err != nil {
 		return err
 	}
-	data, free, err := x.Form()
-	if err != nil {
-		return err
-	}
-	defer free()
-	b := compat.NewBatch(x.Host, vendor)
-	defer b.Release()
+	b := x.NewBatch(vendor)
 	body, err := compat.Split(nil, data)
 	if err != nil {
 		return err
 	}
-	c := capturing{x: x, batch: b, source: source, v1: true}
+	c := capturing{x: x, batch: b, v1: true}
 	sent := bytes.TrimSpace(x.Ctx.Request.Header.Peek("PostHog-Request-Timestamp"))
 	c.sentAt, _ = compat.Time(compat.Quote(nil, sent))
 	var ids [][]byte
@@ -40,10 +38,10 @@ func captureV1(x *compat.Exchange) error {
 	if err != nil {
 		return err
 	}
-	if err := x.Host.Store(x.Ctx, b, source); err != nil {
+	if err := x.Store(b); err != nil {
 		return err
 	}
-	return x.Answer(compat.JSONType, appendResults(nil, ids, b.Refused))
+	return x.Answer(httpd.JSONType, appendResults(nil, ids, b.Refused))
 }
 
 // v1Properties are the properties that this format has outside of properties, where older ones have them.

@@ -5,7 +5,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/google/uuid"
+
 	"spoor/engine/event"
+	"spoor/server/core/httpd"
 	"spoor/server/ingestion/compat"
 )
 
@@ -15,7 +18,6 @@ const success = `{"status":"Ok"`
 type capturing struct {
 	x       *compat.Exchange
 	batch   *compat.Batch
-	source  string
 	v1      bool   // the format of captureV1
 	visitor []byte // id of the event's person if the client has none
 	sentAt  []byte // time as JSON
@@ -27,79 +29,56 @@ type capturing struct {
 
 // capture stores an event, an array of events, or {"batch":[...]}.
 func capture(x *compat.Exchange) error {
-	data, free, err := x.Form()
+	data, err := x.Form()
 	if err != nil {
 		return err
 	}
-	defer free()
-	b := compat.NewBatch(x.Host, vendor)
-	defer b.Release()
+	b := x.NewBatch(vendor)
 	c := capturing{x: x, batch: b}
-	source, many, err := c.read(data)
+	many, err := c.read(data)
 	if err != nil {
 		return err
 	}
-	if err := x.Host.Store(x.Ctx, b, source); err != nil {
+	if err := x.Store(b); err != nil {
 		return err
 	}
 	if err := b.Failure(); err != nil && !many {
 		return err
 	}
-	return x.Answer(compat.JSONType, append(b.AppendRefused([]byte(success)), '}'))
+	return x.Answer(httpd.JSONType, append(b.AppendRefused([]byte(success)), '}'))
 }
 
 // read adds the events of a body. It first checks the key, which the body or its first event
 // contains.
-func (c *capturing) read(data []byte) (source string, many bool, err error) {
+func (c *capturing) read(data []byte) (many bool, err error) {
 	items := data
-	sent := []byte(nil)
-	single := false
+	many = len(data) == 0 || data[0] == '['
 	var body compat.Object
-	if len(data) > 0 && data[0] != '[' {
+	if !many {
 		if body, err = compat.Split(nil, data); err != nil {
-			return "", false, err
+			return false, err
 		}
 		items = body.Get("batch")
-		single = items == nil
-		sent = body.Get("sent_at")
+		many = items != nil
 	}
-	c.sentAt, _ = compat.Time(sent)
-	key := keyOf(body)
-	if len(key) == 0 {
-		key = c.x.Ctx.QueryArgs().Peek("token")
-	}
-	if len(key) == 0 {
-		key = c.x.Ctx.QueryArgs().Peek("api_key")
-	}
-	admitted := false
-	admit := func(e compat.Object) (err error) {
-		if len(key) == 0 {
-			key = keyOf(e)
-		}
-		source, err = c.x.Host.Admit(c.x.Ctx, key)
-		c.source = source
-		admitted = true
-		return err
-	}
-	if single {
-		if err = admit(body); err == nil {
-			err = c.item(data)
-		}
-		return source, false, err
-	}
-	err = compat.Each(items, func(_ int, item []byte) error {
-		if !admitted {
+	c.sentAt, _ = compat.Time(body.Get("sent_at"))
+	key := compat.First(keyOf(body), c.x.Ctx.QueryArgs().Peek("token"), c.x.Ctx.QueryArgs().Peek("api_key"))
+	add := func(_ int, item []byte) error {
+		if !c.x.Admitted {
 			first, _ := compat.Split(nil, item) // only an object can have a key
-			if err := admit(first); err != nil {
+			if err := c.x.Admit(compat.First(key, keyOf(first))); err != nil {
 				return err
 			}
 		}
 		return c.item(item)
-	})
-	if err == nil && !admitted { // an empty batch
-		err = admit(nil)
 	}
-	return source, true, err
+	if !many {
+		return false, add(0, data)
+	}
+	if err := compat.Each(items, add); err != nil {
+		return true, err
+	}
+	return true, c.x.Admit(key) // of an empty batch
 }
 
 // keyOf returns the project token in a body or an event, or nil.
@@ -133,10 +112,7 @@ func (c *capturing) item(item []byte) error {
 	if len(head.ID) == 0 {
 		head.ID = c.said.ID("$insert_id")
 	}
-	distinct := e.ID("distinct_id", "$distinct_id")
-	if len(distinct) == 0 {
-		distinct = c.said.ID("distinct_id", "$distinct_id")
-	}
+	distinct := compat.First(e.ID("distinct_id", "$distinct_id"), c.said.ID("distinct_id", "$distinct_id"))
 	var ok bool
 	if head.Time, ok = c.time(); !ok {
 		c.batch.Refuse(index, head.ID, event.CodeBadTimestamp, compat.TimeHelp)
@@ -239,7 +215,7 @@ func (c *capturing) visitorID(at []byte) (id []byte, err error) {
 	if c.x == nil { // PostHog replaces the id in its exports
 		return nil, compat.BadRequest(event.CodeMissingPerson, "distinct_id is "+cookieless+", which identifies nobody")
 	}
-	return c.x.Host.Visitor(c.x.Ctx, c.source, compat.Visitor{
+	return c.x.Host.Visitor(c.x.Ctx, c.x.Source, compat.Visitor{
 		Day: day, Address: string(c.said.ID("$ip")), UserAgent: string(c.said.ID("$raw_user_agent")),
 	})
 }
@@ -258,10 +234,7 @@ func (c *capturing) aliasIsUser(distinct, alias []byte) bool {
 
 // member returns a member of the properties, or else of the event.
 func (c *capturing) member(name string) []byte {
-	if v := c.said.Get(name); v != nil {
-		return v
-	}
-	return c.event.Get(name)
+	return compat.First(c.said.Get(name), c.event.Get(name))
 }
 
 func (c *capturing) sets() bool {
@@ -284,18 +257,7 @@ func (c *capturing) anonymous(distinct []byte) bool {
 	return string(c.said.Get("$process_person_profile")) == "false" && looksLikeUUID(distinct)
 }
 
-func looksLikeUUID(id []byte) bool {
-	if len(id) != 36 {
-		return false
-	}
-	for i, c := range id {
-		dash := i == 8 || i == 13 || i == 18 || i == 23
-		if dash != (c == '-') || !dash && (c < '0' || c > '9') && (c|0x20 < 'a' || c|0x20 > 'f') {
-			return false
-		}
-	}
-	return true
-}
+func looksLikeUUID(id []byte) bool { return len(id) == 36 && uuid.Validate(string(id)) == nil }
 
 // time returns the time of an event: timestamp, $time, or offset milliseconds ago.
 func (c *capturing) time() (stamp []byte, ok bool) {

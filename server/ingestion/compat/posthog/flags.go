@@ -1,11 +1,15 @@
 package posthog
 
 import (
+	"cmp"
+	"maps"
+
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
 	"spoor/server/analytics/flags"
+	"spoor/server/core/httpd"
 	"spoor/server/ingestion/compat"
 )
 
@@ -60,20 +64,16 @@ var reasons = map[flags.Reason]flagReason{
 func evaluateFlags(x *compat.Exchange) error {
 	request := flagsRequest{}
 	if x.Ctx.IsPost() {
-		data, free, err := x.Form()
+		data, err := x.Form()
 		if err != nil {
 			return err
 		}
-		defer free()
 		if err := json.Unmarshal(data, &request); err != nil {
 			return compat.BadRequest("malformed_json", "the body is not a request for feature flags: "+err.Error())
 		}
 	}
 	response := flagsResponse{Flags: map[string]flagDetail{}, Values: map[string]any{}, Payloads: map[string]string{}, Request: x.Host.NewID()}
-	key := request.Token
-	if key == "" {
-		key = request.APIKey
-	}
+	key := cmp.Or(request.Token, request.APIKey)
 	var results []flags.Result
 	if x.Host.HasFlags() { // without any, SDKs get the configuration without a key
 		var err error
@@ -89,23 +89,15 @@ func evaluateFlags(x *compat.Exchange) error {
 		return err
 	}
 	body = append(append(append(body[:len(body)-1], ','), configOf(x)...), '}')
-	return x.Answer(compat.JSONType, body)
+	return x.Answer(httpd.JSONType, body)
 }
 
 // attributes returns what the SDK knows about the person.
 func (r *flagsRequest) attributes() map[string]any {
 	attributes := map[string]any{}
-	for name, value := range r.PersonProperties {
-		attributes[name] = value
-	}
-	for kind, id := range r.Groups { // an account, for example
-		attributes[kind] = id
-	}
-	visitor := r.AnonymousID
-	if visitor == "" {
-		visitor = r.DeviceID
-	}
-	if visitor != "" {
+	maps.Copy(attributes, r.PersonProperties)
+	maps.Copy(attributes, r.Groups) // an account, for example
+	if visitor := cmp.Or(r.AnonymousID, r.DeviceID); visitor != "" {
 		attributes["anonymousId"] = visitor
 	}
 	return attributes
@@ -173,5 +165,5 @@ func flagDefinitions(x *compat.Exchange) error {
 		return err
 	}
 	x.Ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
-	return x.Answer(compat.JSONType, body)
+	return x.Answer(httpd.JSONType, body)
 }

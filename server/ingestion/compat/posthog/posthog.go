@@ -11,6 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"spoor/server/core/httpd"
 	"spoor/server/ingestion/compat"
 )
 
@@ -84,7 +85,7 @@ func configOf(x *compat.Exchange) string {
 
 func config(x *compat.Exchange, token string) error {
 	x.Ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "public, max-age=300")
-	return x.Answer(compat.JSONType, []byte(`{"token":"`+token+`",`+configOf(x)+`}`))
+	return x.Answer(httpd.JSONType, []byte(`{"token":"`+token+`",`+configOf(x)+`}`))
 }
 
 func configScript(x *compat.Exchange, token string) error {

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"spoor/engine/event"
+	"spoor/server/core/httpd"
 	"spoor/server/ingestion/compat"
 )
 
@@ -38,21 +39,18 @@ func batch(x *compat.Exchange) error { return take(x, "") }
 func single(x *compat.Exchange, kind string) error { return take(x, kind) }
 
 func take(x *compat.Exchange, kind string) error {
-	data, free, err := x.Host.Body(x.Ctx)
+	data, err := x.Body()
 	if err != nil {
 		return err
 	}
-	defer free()
 	body, err := compat.Split(nil, data)
 	if err != nil {
 		return err
 	}
-	source, err := x.Host.Admit(x.Ctx, body.ID("writeKey"))
-	if err != nil {
+	if err := x.Admit(body.ID("writeKey")); err != nil {
 		return err
 	}
-	b := compat.NewBatch(x.Host, vendor)
-	defer b.Release()
+	b := x.NewBatch(vendor)
 	s := shared{batch: b, anon: anonymousHeader(x), sentAt: sentAt(x, body)}
 	if sent, ok := compat.Local(body.Get("sentAt")); ok { // sent by analytics_flutter
 		s.local, s.zone = true, compat.ZoneOf(sent, x.Host.Now())
@@ -74,13 +72,13 @@ func take(x *compat.Exchange, kind string) error {
 	if err != nil {
 		return err
 	}
-	if err := x.Host.Store(x.Ctx, b, source); err != nil {
+	if err := x.Store(b); err != nil {
 		return err
 	}
 	if err := b.Failure(); err != nil && messages == nil {
 		return err
 	}
-	return x.Answer(compat.JSONType, append(b.AppendRefused([]byte(success)), '}'))
+	return x.Answer(httpd.JSONType, append(b.AppendRefused([]byte(success)), '}'))
 }
 
 // anonymousHeader returns the id that RudderStack's JavaScript SDK repeats in a header.
@@ -97,10 +95,7 @@ func anonymousHeader(x *compat.Exchange) []byte {
 }
 
 func sentAt(x *compat.Exchange, body compat.Object) []byte {
-	value := body.Get("sentAt")
-	if value == nil {
-		value = compat.Quote(nil, x.Ctx.Request.Header.Peek("SentAt"))
-	}
+	value := compat.First(body.Get("sentAt"), compat.Quote(nil, x.Ctx.Request.Header.Peek("SentAt")))
 	t, _ := compat.Time(value)
 	return t
 }
@@ -141,11 +136,7 @@ func (s *shared) message(item []byte, kind string) error {
 func (s *shared) consent(own compat.Object) []byte {
 	var consent compat.Fields
 	for _, name := range []string{"consent", "consentManagement"} {
-		value := own.Get(name)
-		if value == nil {
-			value = s.context.Get(name)
-		}
-		consent.Set(name, value)
+		consent.Set(name, compat.First(own.Get(name), s.context.Get(name)))
 	}
 	if !consent.Has("consent") && !consent.Has("consentManagement") {
 		return nil

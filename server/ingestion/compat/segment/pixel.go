@@ -10,12 +10,10 @@ import (
 // pixel stores an event from the query of an image URL, like RudderStack: each parameter is a
 // member of the message, and dots in its name refer to members of properties and context.
 func pixel(x *compat.Exchange, kind string) error {
-	source, err := x.Host.Admit(x.Ctx, x.Ctx.QueryArgs().Peek("writeKey"))
-	if err != nil {
+	if err := x.Admit(x.Ctx.QueryArgs().Peek("writeKey")); err != nil {
 		return err
 	}
-	b := compat.NewBatch(x.Host, vendor)
-	defer b.Release()
+	b := x.NewBatch(vendor)
 	index, err := b.Begin()
 	if err != nil {
 		return err
@@ -54,7 +52,7 @@ func pixel(x *compat.Exchange, kind string) error {
 	if err := b.Event(index, &head, &properties, &about); err != nil {
 		return err
 	}
-	if err := x.Host.Store(x.Ctx, b, source); err != nil {
+	if err := x.Store(b); err != nil {
 		return err
 	}
 	return x.Pixel()

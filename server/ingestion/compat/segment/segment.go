@@ -10,6 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"spoor/server/core/httpd"
 	"spoor/server/ingestion/compat"
 )
 
@@ -81,18 +82,18 @@ const success = `{"success":true`
 
 // selfMetrics ignores the metrics that analytics-next sends about itself.
 func selfMetrics(x *compat.Exchange) error {
-	return x.Answer(compat.JSONType, []byte(success+"}"))
+	return x.Answer(httpd.JSONType, []byte(success+"}"))
 }
 
 func health(x *compat.Exchange) error {
 	if err := x.Host.Ready(); err != nil {
 		return err
 	}
-	return x.Answer(compat.JSONType, []byte(`{"server":"UP","db":"UP","acceptingEvents":"TRUE","routingEvents":"TRUE","mode":"NORMAL"}`))
+	return x.Answer(httpd.JSONType, []byte(`{"server":"UP","db":"UP","acceptingEvents":"TRUE","routingEvents":"TRUE","mode":"NORMAL"}`))
 }
 
 func version(x *compat.Exchange) error {
-	return x.Answer(compat.JSONType, []byte(`{"Version":"spoor"}`))
+	return x.Answer(httpd.JSONType, []byte(`{"Version":"spoor"}`))
 }
 
 // settings returns the settings that analytics-next and Segment's mobile SDKs load at startup, with
@@ -109,22 +110,19 @@ func settings(x *compat.Exchange, key string) error {
 		`"plan":{"track":{"__default":{"enabled":true,"integrations":{}}},"identify":{"__default":{"enabled":true}},"group":{"__default":{"enabled":true}}},`+
 		`"edgeFunction":{},"analyticsNextEnabled":true,"middlewareSettings":{},"enabledMiddleware":{},"metrics":{"sampleRate":0},"legacyVideoPluginsEnabled":false,"remotePlugins":[]}`...)
 	x.Ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "public, max-age=300")
-	return x.Answer(compat.JSONType, body)
+	return x.Answer(httpd.JSONType, body)
 }
 
 // sourceConfig returns the settings that RudderStack's SDKs load at startup, with this server as
 // the only destination.
 func sourceConfig(x *compat.Exchange) error {
-	key := x.Ctx.QueryArgs().Peek("writeKey")
-	if len(key) == 0 {
-		key = compat.KeyOf(&x.Ctx.Request.Header)
-	}
+	key := compat.First(x.Ctx.QueryArgs().Peek("writeKey"), compat.KeyOf(&x.Ctx.Request.Header))
 	quoted := quote(string(key))
 	body := append([]byte(`{"isHosted":true,"source":{"id":"spoor","name":"spoor","writeKey":`), quoted...)
 	body = append(body, `,"enabled":true,"isSourceEnabled":true,"workspaceId":"spoor","createdAt":"2026-01-01T00:00:00.000Z","updatedAt":"2026-01-01T00:00:00.000Z",`+
 		`"config":{"statsCollection":{"errors":{"enabled":false},"metrics":{"enabled":false}}},"sourceDefinition":{"name":"spoor"},"connections":[],"destinations":[]}}`...)
 	x.Ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
-	return x.Answer(compat.JSONType, body)
+	return x.Answer(httpd.JSONType, body)
 }
 
 func quote(text string) []byte { return compat.Quote(nil, []byte(text)) }

@@ -85,10 +85,7 @@ func (c *collecting) add(index int) error {
 	c.props.Reset()
 	c.about.Reset()
 	head := compat.Head{ID: p["eid"], UserID: p["uid"], AnonymousID: c.device()}
-	at := p["ttm"]
-	if len(at) == 0 {
-		at = p["dtm"]
-	}
+	at := compat.First(p["ttm"], p["dtm"])
 	head.Time = compat.EventTime(compat.Quote(nil, at))
 	head.SentAt, _ = compat.Time(compat.Quote(nil, p["stm"])) // only used to correct clocks
 	if rej := c.kind(&head); rej != nil {

@@ -90,11 +90,10 @@ func collect(x *compat.Exchange) error {
 	if !x.Ctx.IsPost() {
 		return pixel(x)
 	}
-	data, free, err := x.Host.Body(x.Ctx)
+	data, err := x.Body()
 	if err != nil {
 		return err
 	}
-	defer free()
 	body, err := compat.Split(nil, data)
 	if err != nil {
 		return err
@@ -104,26 +103,16 @@ func collect(x *compat.Exchange) error {
 		return compat.BadRequest(event.CodeMalformed,
 			`the body must be a payload_data object with an array of events in "data"`)
 	}
-	b := compat.NewBatch(x.Host, vendor)
-	defer b.Release()
+	b := x.NewBatch(vendor)
 	c := newCollecting(x, b)
-	var source string
-	admitted := false
-	admit := func() (err error) {
-		source, err = x.Host.Admit(x.Ctx, c.params["aid"])
-		admitted = true
-		return err
-	}
 	err = compat.Each(events, func(_ int, item []byte) error {
 		index, err := b.Begin()
 		if err != nil {
 			return err
 		}
 		rej := c.read(item)
-		if !admitted {
-			if err := admit(); err != nil {
-				return err
-			}
+		if err := x.Admit(c.params["aid"]); err != nil {
+			return err
 		}
 		if rej != nil {
 			b.Refuse(index, nil, rej.Code, rej.Message)
@@ -131,14 +120,10 @@ func collect(x *compat.Exchange) error {
 		}
 		return c.add(index)
 	})
-	if err == nil && !admitted { // an empty payload
-		clear(c.params)
-		err = admit()
-	}
 	if err != nil {
 		return err
 	}
-	if err := x.Host.Store(x.Ctx, b, source); err != nil {
+	if err := x.Store(b); err != nil {
 		return err
 	}
 	return ok(x)
@@ -147,12 +132,10 @@ func collect(x *compat.Exchange) error {
 // pixel stores the event in the query of an image URL. It returns the image even if the event is
 // rejected, since a page that loads an image can't react to errors.
 func pixel(x *compat.Exchange) error {
-	b := compat.NewBatch(x.Host, vendor)
-	defer b.Release()
+	b := x.NewBatch(vendor)
 	c := newCollecting(x, b)
 	c.params.query(x.Ctx.QueryArgs())
-	source, err := x.Host.Admit(x.Ctx, c.params["aid"])
-	if err != nil {
+	if err := x.Admit(c.params["aid"]); err != nil {
 		return err
 	}
 	index, err := b.Begin()
@@ -162,7 +145,7 @@ func pixel(x *compat.Exchange) error {
 	if err := c.add(index); err != nil {
 		return err
 	}
-	if err := x.Host.Store(x.Ctx, b, source); err != nil {
+	if err := x.Store(b); err != nil {
 		return err
 	}
 	return x.Pixel()
