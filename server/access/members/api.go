@@ -302,10 +302,7 @@ func (a *API) signInWithKey(ctx *fasthttp.RequestCtx, text string) error {
 		return api.Fail(fasthttp.StatusForbidden, "forbidden", "this key is for a collector; sign in with a read or admin key")
 	}
 	noteSignIn(ctx, (&httpd.Caller{Key: key}).Actor())
-	token, err := a.keySessions.Open([]byte(text), a.env.Now(), a.env.Random)
-	if err != nil {
-		return err
-	}
+	token := a.keySessions.Open([]byte(text), a.env.Now(), a.env.Random)
 	a.setSessionCookie(ctx, token, int(auth.SessionLife/time.Second))
 	return httpd.RespondJSON(ctx, a.keyStatus(key))
 }

@@ -3,9 +3,6 @@ package members
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
-	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -150,13 +147,11 @@ func (s *Members) invite(c *api.Request, i Invitation) (any, error) {
 	return struct {
 		invitationView
 		Token string `json:"token"`
-	}{invitationView{shortID(hashOf(token)), i.Email, i.Role, i.By, i.Ends}, token}, nil
+	}{invitationView{shortID(auth.Hash(token)), i.Email, i.Role, i.By, i.Ends}, token}, nil
 }
 
 func (s *Members) putInvitation(ctx context.Context, i Invitation) (token string, err error) {
-	if token, err = s.newToken(); err != nil {
-		return "", err
-	}
+	token = auth.NewToken(s.opts.Random)
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	for _, d := range s.invitations.AllStored() {
@@ -169,7 +164,7 @@ func (s *Members) putInvitation(ctx context.Context, i Invitation) (token string
 			return "", err
 		}
 	}
-	_, err = s.invitations.Put(ctx, hashOf(token), &i)
+	_, err = s.invitations.Put(ctx, auth.Hash(token), &i)
 	return token, err
 }
 
@@ -187,7 +182,7 @@ func (s *Members) Revoke(c *api.Request) (any, error) {
 
 // Invitation returns the invitation of a token.
 func (s *Members) Invitation(token string) (*Invitation, error) {
-	if i := s.invitations.Find(hashOf(token)); i != nil && i.Ends.After(s.opts.Now()) {
+	if i := s.invitations.Find(auth.Hash(token)); i != nil && i.Ends.After(s.opts.Now()) {
 		return i, nil
 	}
 	return nil, api.Fail(http.StatusNotFound, "no_invitation", "this link has expired or was used; ask for a new one")
@@ -262,7 +257,7 @@ func (s *Members) accept(ctx context.Context, a Acceptance, from Client) (*Membe
 		}
 	}
 	// The invitation goes first: if the second write fails, nobody can use the link twice.
-	if err := s.invitations.Delete(ctx, hashOf(a.Token)); err != nil {
+	if err := s.invitations.Delete(ctx, auth.Hash(a.Token)); err != nil {
 		return nil, err
 	}
 	if err := s.put(ctx, m); err != nil {
@@ -280,11 +275,8 @@ func (s *Members) newMember(email, name string, i *Invitation) (*Member, error) 
 	if s.byEmail(email) != nil {
 		return nil, api.Fail(http.StatusConflict, "member_exists", "%s already has an account", email)
 	}
-	var id [8]byte
-	if _, err := io.ReadFull(s.opts.Random, id[:]); err != nil {
-		return nil, fmt.Errorf("create an account: %w", err)
-	}
-	m := &Member{ID: hex.EncodeToString(id[:]), Email: email, Name: strings.TrimSpace(name), Created: s.opts.Now().UTC().Truncate(time.Second)}
+
+	m := &Member{ID: auth.NewID(s.opts.Random), Email: email, Name: strings.TrimSpace(name), Created: s.opts.Now().UTC().Truncate(time.Second)}
 	s.In(i.Project).setRole(m, i.Role)
 	if i.Unconfirmed {
 		m.MadeIn = i.Project

@@ -20,6 +20,7 @@ import (
 	"github.com/go-webauthn/webauthn/webauthn"
 
 	"spoor/server/core/api"
+	"spoor/server/core/auth"
 )
 
 // Passkeys sign members in without a password, or after it (WebAuthn). The private key stays in a device or password manager,
@@ -41,7 +42,7 @@ type passkey struct {
 	Credential webauthn.Credential `json:"credential"`
 }
 
-func (p *passkey) id() string { return shortID(hashOf(string(p.Credential.ID))) }
+func (p *passkey) id() string { return shortID(auth.Hash(string(p.Credential.ID))) }
 
 // passkeyView is a passkey as its member sees it.
 type passkeyView struct {

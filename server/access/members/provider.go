@@ -112,12 +112,8 @@ func (p *Provider) Start(callback string) (address string, a Attempt, err error)
 	if err != nil {
 		return "", a, err
 	}
-	for _, token := range []*string{&a.State, &a.Nonce} {
-		if *token, err = p.members.newToken(); err != nil {
-			return "", a, err
-		}
-	}
-	a.Verifier = oauth2.GenerateVerifier()
+	random := p.members.opts.Random
+	a = Attempt{State: auth.NewToken(random), Nonce: auth.NewToken(random), Verifier: oauth2.GenerateVerifier()}
 	address = p.config(found, callback).AuthCodeURL(a.State, oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier))
 	return address, a, nil
 }

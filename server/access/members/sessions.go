@@ -3,9 +3,6 @@ package members
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
-	"fmt"
-	"io"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -29,7 +26,6 @@ const (
 )
 
 const (
-	tokenBytes      = 32
 	maxTokenBytes   = 64
 	maxBrowserBytes = 200
 )
@@ -124,9 +120,7 @@ func (s *Members) takeCode(ctx context.Context, id, code string, now time.Time) 
 
 // Open creates a session for a member who has proved who they are. idToken is from the identity provider, or "".
 func (s *Members) Open(ctx context.Context, m *Member, from Client, idToken string) (token string, err error) {
-	if token, err = s.newToken(); err != nil {
-		return "", err
-	}
+	token = auth.NewToken(s.opts.Random)
 	now := s.opts.Now()
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -148,19 +142,11 @@ func (s *Members) Open(ctx context.Context, m *Member, from Client, idToken stri
 			return "", err
 		}
 	}
-	_, err = s.sessions.Put(ctx, hashOf(token), &Session{
+	_, err = s.sessions.Put(ctx, auth.Hash(token), &Session{
 		Member: m.ID, Created: now.UTC().Truncate(time.Second), Ends: now.Add(auth.SessionLife).UTC().Truncate(time.Second),
 		Browser: strings.ToValidUTF8(from.Browser[:min(len(from.Browser), maxBrowserBytes)], ""), Address: from.Address.String(), IDToken: idToken,
 	})
 	return token, err
-}
-
-func (s *Members) newToken() (string, error) {
-	var secret [tokenBytes]byte
-	if _, err := io.ReadFull(s.opts.Random, secret[:]); err != nil {
-		return "", fmt.Errorf("create a token: %w", err)
-	}
-	return base64.RawURLEncoding.EncodeToString(secret[:]), nil
 }
 
 // Find returns the member and session that a token stands for, or nil.
@@ -168,7 +154,7 @@ func (s *Members) Find(token []byte) (*Member, *Session) {
 	if len(token) == 0 || len(token) > maxTokenBytes {
 		return nil, nil
 	}
-	return s.FindByID(hashOf(string(token)))
+	return s.FindByID(auth.Hash(string(token)))
 }
 
 // FindByID is Find for the ID of a session.

@@ -1,14 +1,11 @@
 package members
 
 import (
-	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base32"
 	"encoding/base64"
-	"encoding/hex"
 	"fmt"
 	"image/png"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,6 +14,7 @@ import (
 	"github.com/pquerna/otp/totp"
 
 	"spoor/server/core/api"
+	"spoor/server/core/auth"
 )
 
 // twoFactor has the second factor of an account: codes of an authenticator app (RFC 6238), or passkeys.
@@ -47,7 +45,7 @@ func (f *twoFactor) take(code string, now time.Time) bool {
 		f.Used = step
 		return true
 	}
-	hash := hashOf(code)
+	hash := auth.Hash(code)
 	if i := slices.Index(f.Recovery, hash); i >= 0 {
 		f.Recovery = slices.Delete(f.Recovery, i, i+1)
 		return true
@@ -142,12 +140,8 @@ func (s *Members) ConfirmTwoFactor(c *api.Request) (any, error) {
 	}
 	codes := make([]string, recoveryCodes)
 	for i := range codes {
-		var secret [10]byte
-		if _, err := io.ReadFull(s.opts.Random, secret[:]); err != nil {
-			return nil, fmt.Errorf("create a recovery code: %w", err)
-		}
-		code := strings.ToLower(base32.StdEncoding.EncodeToString(secret[:]))
-		next.Recovery = append(next.Recovery, hashOf(code))
+		code := strings.ToLower(base32.StdEncoding.EncodeToString(auth.RandomBytes(s.opts.Random, 10)))
+		next.Recovery = append(next.Recovery, auth.Hash(code))
 		codes[i] = code[:4] + "-" + code[4:8] + "-" + code[8:12] + "-" + code[12:]
 	}
 	m.TwoFactor = next
@@ -180,10 +174,4 @@ func (s *Members) StopTwoFactor(c *api.Request) (any, error) {
 
 func errWrongCode() error {
 	return api.Fail(http.StatusUnauthorized, "wrong_code", "this code is not valid; check that the clock of your device is right, and enter the newest code")
-}
-
-// hashOf returns the SHA-256 of a random text, in hexadecimal.
-func hashOf(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return hex.EncodeToString(sum[:])
 }

@@ -7,8 +7,6 @@ package privacy
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
-	"io"
 	"net/http"
 	"slices"
 	"sync"
@@ -162,11 +160,7 @@ func (a *API) Create(c *api.Request) (any, error) {
 	}
 	r.Received = r.Received.UTC().Truncate(time.Second)
 	r.Due = r.Received.AddDate(0, answerWithin, 0)
-	var id [8]byte
-	if _, err := io.ReadFull(a.env.Random, id[:]); err != nil {
-		return nil, err
-	}
-	r.ID = hex.EncodeToString(id[:])
+	r.ID = auth.NewID(a.env.Random)
 	a.writing.Lock()
 	defer a.writing.Unlock()
 	if err := a.makeRoom(c); err != nil {

@@ -3,7 +3,6 @@
 package annotations
 
 import (
-	"encoding/hex"
 	"io"
 	"net/http"
 	"slices"
@@ -87,11 +86,7 @@ func (a *API) List(c *api.Request) (any, error) {
 
 // Create stores an annotation under a new ID.
 func (a *API) Create(c *api.Request) (any, error) {
-	random := make([]byte, 8)
-	if _, err := io.ReadFull(a.random, random); err != nil {
-		return nil, err
-	}
-	c.Name = hex.EncodeToString(random)
+	c.Name = auth.NewID(a.random)
 	return a.Put(c)
 }
 

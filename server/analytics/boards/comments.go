@@ -2,8 +2,6 @@ package boards
 
 import (
 	"cmp"
-	"encoding/hex"
-	"io"
 	"net/http"
 	"slices"
 	"time"
@@ -11,6 +9,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"spoor/server/core/api"
+	"spoor/server/core/auth"
 	"spoor/server/core/docstore"
 )
 
@@ -68,13 +67,10 @@ func (a *API) AddComment(c *api.Request) (any, error) {
 	if err := checkText("comment", request.Text); err != nil {
 		return nil, err
 	}
-	random := make([]byte, 8)
-	if _, err := io.ReadFull(a.env.Random, random); err != nil {
-		return nil, err
-	}
+
 	return a.changeComments(c, func(comments []Comment) ([]Comment, error) {
 		comments = append(comments, Comment{
-			ID: hex.EncodeToString(random), By: c.Caller, Tile: request.Tile, Text: request.Text, At: c.Now.UTC().Truncate(time.Second),
+			ID: auth.NewID(a.env.Random), By: c.Caller, Tile: request.Tile, Text: request.Text, At: c.Now.UTC().Truncate(time.Second),
 		})
 		for len(comments) > maxComments || textBytes(comments) > MaxBoardBytes {
 			comments = comments[1:]

@@ -2,15 +2,14 @@ package boards
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
-	"encoding/hex"
 	"net/http"
 
 	"github.com/go-json-experiment/json"
 
 	"spoor/server/core/api"
+	"spoor/server/core/auth"
 	"spoor/server/core/docstore"
 )
 
@@ -71,7 +70,7 @@ func (a *API) GetLink(c *api.Request) (any, error) {
 func (a *API) linkOf(b *Board) *Link {
 	link := &Link{Public: *b.Public, Index: b.Index}
 	link.Hash = ""
-	if secret := string(a.links.Value(b.Name)); hashOf(secret) == b.Public.Hash {
+	if secret := string(a.links.Value(b.Name)); auth.Hash(secret) == b.Public.Hash {
 		link.Secret = secret
 	}
 	for i := range b.Tiles {
@@ -111,13 +110,9 @@ func (a *API) PutLink(c *api.Request) (any, error) {
 
 // newSecret stores the secret of a new link, and returns its hash.
 func (a *API) newSecret(c *api.Request) (hash string, err error) {
-	random, err := docstore.Random(a.env.Random, secretBytes)()
-	if err != nil {
-		return "", err
-	}
-	secret := base64.RawURLEncoding.AppendEncode(nil, random)
+	secret := base64.RawURLEncoding.AppendEncode(nil, auth.RandomBytes(a.env.Random, secretBytes))
 	_, err = a.links.Put(c.Context, c.Name, &secret)
-	return hashOf(string(secret)), err
+	return auth.Hash(string(secret)), err
 }
 
 // DeleteLink revokes the public link of a board.
@@ -135,17 +130,12 @@ func (a *API) DeleteLink(c *api.Request) (any, error) {
 	return api.Deleted, a.links.Delete(c.Context, c.Name)
 }
 
-func hashOf(secret string) string {
-	hash := sha256.Sum256([]byte(secret))
-	return hex.EncodeToString(hash[:])
-}
-
 // Find returns the board with a public link; nil if there is none.
 func (a *API) Find(secret string) *Board {
 	if len(secret) != base64.RawURLEncoding.EncodedLen(secretBytes) {
 		return nil
 	}
-	hash := []byte(hashOf(secret))
+	hash := []byte(auth.Hash(secret))
 	for _, d := range a.boards.AllStored() {
 		if !bytes.Contains(d.Value, hash) {
 			continue // without parsing all boards for everybody who guesses

@@ -2,7 +2,6 @@ package auth
 
 import (
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -59,7 +58,6 @@ const (
 	maxKeyBytes = 512
 
 	keyVersion = 1
-	keyBytes   = 32 // of randomness
 )
 
 // document is a key in the log, as JSON. Its kind is DocumentKind, and its name is the SHA-256 of the
@@ -89,12 +87,9 @@ func New(like Key, random io.Reader) (*Issued, error) {
 	if err := like.Check(); err != nil {
 		return nil, err
 	}
-	var secret [keyBytes]byte
-	if _, err := io.ReadFull(random, secret[:]); err != nil {
-		return nil, fmt.Errorf("create a key: %w", err)
-	}
+
 	// The prefix lets secret scanners find keys that were published by mistake.
-	k := &Issued{Key: like, Text: "spoor_" + like.Role.String()[:1] + "_" + base64.RawURLEncoding.EncodeToString(secret[:])}
+	k := &Issued{Key: like, Text: "spoor_" + like.Role.String()[:1] + "_" + NewToken(random)}
 	k.Static = false
 	k.Index = 0
 	k.setHash(sha256.Sum256([]byte(k.Text)))

@@ -3,8 +3,6 @@ package auth
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/base64"
-	"fmt"
 	"io"
 	"sync"
 	"time"
@@ -15,7 +13,6 @@ const (
 	SessionLife = 7 * 24 * time.Hour
 	// MaxSessions is how many sessions a node has. The one that would end first makes room for a new one.
 	MaxSessions = 10_000
-	tokenBytes  = 32
 )
 
 // Sessions are the dashboard sessions of this node. A browser has a random token that stands for a key. The
@@ -32,12 +29,8 @@ type session struct {
 }
 
 // Open creates a session for a key and returns its token.
-func (s *Sessions) Open(key []byte, now time.Time, random io.Reader) (token string, err error) {
-	var secret [tokenBytes]byte
-	if _, err := io.ReadFull(random, secret[:]); err != nil {
-		return "", fmt.Errorf("create a session: %w", err)
-	}
-	token = base64.RawURLEncoding.EncodeToString(secret[:])
+func (s *Sessions) Open(key []byte, now time.Time, random io.Reader) string {
+	token := NewToken(random)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open == nil {
@@ -47,7 +40,7 @@ func (s *Sessions) Open(key []byte, now time.Time, random io.Reader) (token stri
 		s.makeRoom(now)
 	}
 	s.open[sha256.Sum256([]byte(token))] = session{key: bytes.Clone(key), ends: now.Add(SessionLife)}
-	return token, nil
+	return token
 }
 
 // makeRoom removes all sessions that have ended, or else the one that would end first.

@@ -29,6 +29,7 @@ import (
 
 	"spoor/internal/vfs"
 	"spoor/server/core/api"
+	"spoor/server/core/auth"
 	"spoor/server/core/platform"
 	"spoor/server/ingestion/importer"
 	"spoor/server/ingestion/intake"
@@ -255,10 +256,7 @@ func (a *API) create(name string, size int64) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	id := make([]byte, 12)
-	if _, err := io.ReadFull(a.env.Random, id); err != nil {
-		return Status{}, err
-	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, u := range a.uploads {
@@ -274,7 +272,7 @@ func (a *API) create(name string, size int64) (Status, error) {
 		return Status{}, api.Fail(http.StatusTooManyRequests, "too_many_jobs", "%d imports are open; finish one first", MaxImports)
 	}
 	u := &upload{deletion: deletion, touched: a.env.Now(), status: Status{
-		ID: hex.EncodeToString(id), Name: name, Size: size, State: Uploading,
+		ID: hex.EncodeToString(auth.RandomBytes(a.env.Random, 12)), Name: name, Size: size, State: Uploading,
 		Created: a.env.Now().UTC().Format(time.RFC3339),
 	}}
 	u.path = filepath.Join(a.dir, u.status.ID)

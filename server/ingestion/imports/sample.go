@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"io"
 
 	"spoor/internal/workload"
 	"spoor/server/core/api"
+	"spoor/server/core/auth"
 	"spoor/server/ingestion/importer"
 )
 
@@ -19,12 +19,9 @@ const sampleEvents = 20_000
 // StartSample generates events of an online shop in the last 30 days and imports them like a file.
 func (a *API) StartSample(r *api.Request, to importer.Destination) (any, error) {
 	// Another seed each time: the eventIds of deleted events are remembered, and count as duplicates.
-	var seed [8]byte
-	if _, err := io.ReadFull(a.env.Random, seed[:]); err != nil {
-		return nil, err
-	}
+	seed := auth.RandomBytes(a.env.Random, 8)
 	stream, err := workload.New(workload.Config{
-		Events: sampleEvents, Seed: binary.LittleEndian.Uint64(seed[:]), Until: r.Now, Details: true,
+		Events: sampleEvents, Seed: binary.LittleEndian.Uint64(seed), Until: r.Now, Details: true,
 	})
 	if err != nil {
 		return nil, err
