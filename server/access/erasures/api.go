@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/google/uuid"
 
 	"spoor/engine"
@@ -231,9 +230,8 @@ func (a *API) AllowUser(c *api.Request) (any, error) {
 // Create applies the request in the body. With ?dryRun=1 it only returns what would be deleted.
 func (a *API) Create(c *api.Request) (any, error) {
 	r := &erasure.Request{}
-	if err := json.Unmarshal(c.Body, r, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "malformed_json", "the body must be a deletion request: %.200s",
-			err)
+	if err := api.Decode(c.Body, r, "malformed_json", "the body must be a deletion request"); err != nil {
+		return nil, err
 	}
 	if c.Arg("dryRun") == "" {
 		return a.commit(c, r)
@@ -350,9 +348,8 @@ func (a *API) GetRetention(c *api.Request) (any, error) {
 // or with ?now=1 at once. With ?dryRun=1 it only returns what would be deleted.
 func (a *API) PutRetention(c *api.Request) (any, error) {
 	rules := &erasure.Retention{}
-	if err := json.Unmarshal(c.Body, rules, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "malformed_json",
-			`the body must be a retention in days, for example {"default":365,"events":{"page_viewed":90},"dedupe":30}; 0 means forever: %.200s`, err)
+	if err := api.Decode(c.Body, rules, "malformed_json", `the body must be a retention in days, for example {"default":365,"events":{"page_viewed":90},"dedupe":30}; 0 means forever`); err != nil {
+		return nil, err
 	}
 	if err := rules.Check(); err != nil {
 		return nil, api.Fail(http.StatusBadRequest, "bad_retention", "%v", reason(err))

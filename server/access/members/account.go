@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/server/core/api"
 )
 
@@ -18,15 +16,39 @@ func (s *Members) caller(c *api.Request) (*Member, error) {
 	return nil, api.Fail(http.StatusForbidden, "no_account", "only members with an account can do this; an API key has none")
 }
 
-// read decodes the body of a request that a member sends about their own account.
-func (s *Members) read(c *api.Request, into any, example string) error {
-	if _, err := s.caller(c); err != nil {
-		return err
+// accountHandler handles a request of a member about their own account.
+type accountHandler func(c *api.Request, m *Member) (any, error)
+
+// withAccount returns a handler that finds the account first.
+func (s *Members) withAccount(handle accountHandler) func(*api.Request) (any, error) {
+	return func(c *api.Request) (any, error) {
+		m, err := s.caller(c)
+		if err != nil {
+			return nil, err
+		}
+		return handle(c, m)
 	}
-	if err := json.Unmarshal(c.Body, into, json.RejectUnknownMembers(true)); err != nil {
-		return api.Fail(http.StatusBadRequest, "bad_member", "the body must be like %s: %.200s", example, err)
+}
+
+// changingAccount is withAccount for a handler that changes the account. It stores the change.
+func (s *Members) changingAccount(change accountHandler) func(*api.Request) (any, error) {
+	store := s.withAccount(func(c *api.Request, m *Member) (any, error) {
+		response, err := change(c, m)
+		if err != nil {
+			return nil, err
+		}
+		return response, s.put(c.Context, m)
+	})
+	return func(c *api.Request) (any, error) {
+		s.writing.Lock()
+		defer s.writing.Unlock()
+		return store(c)
 	}
-	return nil
+}
+
+// read decodes the body of a request.
+func read(c *api.Request, into any, example string) error {
+	return api.Decode(c.Body, into, "bad_member", "the body must be like "+example)
 }
 
 // sessionView is a session as its member sees it.
@@ -39,11 +61,7 @@ type sessionView struct {
 }
 
 // Account returns the caller's own account and sessions.
-func (s *Members) Account(c *api.Request) (any, error) {
-	m, err := s.caller(c)
-	if err != nil {
-		return nil, err
-	}
+func (s *Members) Account(c *api.Request, m *Member) (any, error) {
 	sessions := []sessionView{}
 	for _, session := range s.sessionsOf(m.ID) {
 		if session.Ends.After(c.Now) {
@@ -65,13 +83,13 @@ func (s *Members) PutAccount(c *api.Request) (any, error) {
 		Password    string  `json:"password"` // the present one
 		NewPassword string  `json:"new_password"`
 	}
-	if err := s.read(c, &change, `{"name":"..."} or {"password":"...","new_password":"..."}`); err != nil {
-		return nil, err
-	}
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	m, err := s.caller(c)
 	if err != nil {
+		return nil, err
+	}
+	if err := read(c, &change, `{"name":"..."} or {"password":"...","new_password":"..."}`); err != nil {
 		return nil, err
 	}
 	if change.Name != nil {
@@ -118,15 +136,11 @@ func (s *Members) confirm(c *api.Request, m *Member, password string) error {
 }
 
 // EndSession ends one of the caller's sessions.
-func (s *Members) EndSession(c *api.Request) (any, error) {
-	m, err := s.caller(c)
-	if err != nil {
-		return nil, err
-	}
+func (s *Members) EndSession(c *api.Request, m *Member) (any, error) {
 	for _, session := range s.sessionsOf(m.ID) {
 		if shortID(session.ID) == c.Name {
 			c.Name = session.ID
-			_, err = s.sessions.Remove(c)
+			_, err := s.sessions.Remove(c)
 			return map[string]bool{"closed": true}, err
 		}
 	}

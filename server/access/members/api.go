@@ -3,7 +3,6 @@ package members
 import (
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
@@ -53,15 +52,15 @@ func Register(env *platform.Env, m *Members, opts APIOptions) {
 		{Method: "DELETE", Path: "/api/roles/*", Name: "role", Key: auth.Admin, Versioned: true, Audit: "role.delete", JSON: m.DeleteRole},
 		{Method: "POST", Path: "/api/invitations", Name: "invitations", Key: auth.Admin, MaxBody: httpd.SmallBody, Audit: "member.invite", JSON: m.Invite},
 		{Method: "DELETE", Path: "/api/invitations/*", Name: "invitation", Key: auth.Admin, Audit: "member.revoke_invitation", JSON: m.Revoke},
-		{Method: "GET", Path: "/api/account", Name: "account", Key: auth.Read, Restricted: true, JSON: m.Account},
+		{Method: "GET", Path: "/api/account", Name: "account", Key: auth.Read, Restricted: true, JSON: m.withAccount(m.Account)},
 		{Method: "PUT", Path: "/api/account", Name: "account", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.save", JSON: m.PutAccount},
-		{Method: "POST", Path: "/api/account/two-factor", Name: "two_factor", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.start_two_factor", JSON: m.StartTwoFactor},
-		{Method: "PUT", Path: "/api/account/two-factor", Name: "two_factor", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.add_two_factor", JSON: m.ConfirmTwoFactor},
-		{Method: "DELETE", Path: "/api/account/two-factor", Name: "two_factor", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.remove_two_factor", JSON: m.StopTwoFactor},
-		{Method: "POST", Path: "/api/account/passkeys", Name: "passkeys", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.start_passkey", JSON: m.StartPasskey},
-		{Method: "PUT", Path: "/api/account/passkeys", Name: "passkeys", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.add_passkey", JSON: m.AddPasskey},
-		{Method: "DELETE", Path: "/api/account/passkeys/*", Name: "passkey", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, Audit: "account.remove_passkey", JSON: m.DeletePasskey},
-		{Method: "DELETE", Path: "/api/account/sessions/*", Name: "account_session", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, Audit: "account.end_session", JSON: m.EndSession},
+		{Method: "POST", Path: "/api/account/two-factor", Name: "two_factor", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.start_two_factor", JSON: m.changingAccount(m.StartTwoFactor)},
+		{Method: "PUT", Path: "/api/account/two-factor", Name: "two_factor", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.add_two_factor", JSON: m.changingAccount(m.ConfirmTwoFactor)},
+		{Method: "DELETE", Path: "/api/account/two-factor", Name: "two_factor", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.remove_two_factor", JSON: m.changingAccount(m.StopTwoFactor)},
+		{Method: "POST", Path: "/api/account/passkeys", Name: "passkeys", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.start_passkey", JSON: m.withAccount(m.StartPasskey)},
+		{Method: "PUT", Path: "/api/account/passkeys", Name: "passkeys", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, MaxBody: httpd.SmallBody, Audit: "account.add_passkey", JSON: m.changingAccount(m.AddPasskey)},
+		{Method: "DELETE", Path: "/api/account/passkeys/*", Name: "passkey", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, Audit: "account.remove_passkey", JSON: m.changingAccount(m.DeletePasskey)},
+		{Method: "DELETE", Path: "/api/account/sessions/*", Name: "account_session", Key: auth.Read, Restricted: true, Node: httpd.LeaderNode, Audit: "account.end_session", JSON: m.withAccount(m.EndSession)},
 	})
 }
 
@@ -204,13 +203,9 @@ func (a *API) postSession(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	if err := a.env.HTTP.CheckReady(); err != nil {
 		return err
 	}
-	b, err := a.env.HTTP.ReadBody(ctx, to.MaxBody)
-	if err != nil {
-		return err
-	}
-	defer b.Release()
+
 	var request signIn
-	if err := api.ReadJSON(b.Data, &request, json.RejectUnknownMembers(true)); err != nil {
+	if err := a.env.HTTP.ReadJSON(ctx, to, &request); err != nil {
 		return err
 	}
 	if len(ctx.Request.Header.Peek(sessionHeader)) == 0 {
@@ -220,8 +215,7 @@ func (a *API) postSession(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	if request.Key != "" {
 		return a.signInWithKey(ctx, request.Key)
 	}
-	b.Restore(ctx) // for the leader, which stores the session
-	if !a.env.HTTP.ServeHere(ctx) {
+	if !a.env.HTTP.ServeHere(ctx) { // the leader stores the session
 		return nil
 	}
 	wait, cancel := a.env.HTTP.CommitContext()
@@ -229,6 +223,7 @@ func (a *API) postSession(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	from := Client{Address: a.env.HTTP.ClientAddress(ctx), Browser: string(ctx.UserAgent())}
 	var token string
 	var member *Member
+	var err error
 	if request.Invitation != nil {
 		request.Invitation.Code = request.Code
 		token, member, err = a.members.Accept(wait, *request.Invitation, from)
@@ -247,23 +242,12 @@ func (a *API) postSession(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	return httpd.RespondJSON(ctx, a.memberStatus(member))
 }
 
-// readVisitor reads the JSON that somebody sends before signing in. The caller releases the body.
-func (a *API) readVisitor(ctx *fasthttp.RequestCtx, to httpd.Target, request any) (*httpd.Body, error) {
-	if err := a.env.HTTP.CheckReady(); err != nil {
-		return nil, err
+// readVisitor reads the JSON that somebody sends before signing in, if their address is within its rate.
+func (a *API) readVisitor(ctx *fasthttp.RequestCtx, to httpd.Target, request any) error {
+	if err := a.env.HTTP.AdmitVisitor(ctx); err != nil {
+		return err
 	}
-	if err := a.env.HTTP.LimitVisitor(ctx); err != nil {
-		return nil, err
-	}
-	b, err := a.env.HTTP.ReadBody(ctx, to.MaxBody)
-	if err != nil {
-		return nil, err
-	}
-	if err := api.ReadJSON(b.Data, request, json.RejectUnknownMembers(true)); err != nil {
-		b.Release()
-		return nil, err
-	}
-	return b, nil
+	return a.env.HTTP.ReadJSON(ctx, to, request)
 }
 
 // postPasskey returns the options with which a browser signs in with a passkey. The body has the email address and password if it is the
@@ -273,13 +257,10 @@ func (a *API) postPasskey(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 		Email    string `json:"email"`
 		Password string `json:"password"`
 	}
-	b, err := a.readVisitor(ctx, to, &request)
-	if err != nil {
+	if err := a.readVisitor(ctx, to, &request); err != nil {
 		return err
 	}
-	defer b.Release()
-	b.Restore(ctx) // for the leader, which checks the response of the device
-	if !a.env.HTTP.ServeHere(ctx) {
+	if !a.env.HTTP.ServeHere(ctx) { // the leader checks the response of the device
 		return nil
 	}
 	credentials := Credentials{Email: request.Email, Password: request.Password, Page: a.env.HTTP.PageOrigin(ctx)}
@@ -338,11 +319,9 @@ func (a *API) postInvitation(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	var request struct {
 		Token string `json:"token"`
 	}
-	b, err := a.readVisitor(ctx, to, &request)
-	if err != nil {
+	if err := a.readVisitor(ctx, to, &request); err != nil {
 		return err
 	}
-	defer b.Release()
 	i, err := a.members.Invitation(request.Token)
 	if err != nil {
 		return err
@@ -357,18 +336,23 @@ func (a *API) postInvitation(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 
 // setSessionCookie sets the cookie for maxAge seconds; a negative maxAge removes it.
 func (a *API) setSessionCookie(ctx *fasthttp.RequestCtx, token string, maxAge int) {
-	c := fasthttp.AcquireCookie()
-	defer fasthttp.ReleaseCookie(c)
-	c.SetKey(sessionCookie)
-	c.SetValue(token)
-	c.SetPath("/")
-	c.SetHTTPOnly(true)
-	c.SetSameSite(fasthttp.CookieSameSiteStrictMode)
-	c.SetMaxAge(maxAge)
+	c := newCookie(sessionCookie, token, fasthttp.CookieSameSiteStrictMode, maxAge)
 	if maxAge < 0 {
 		c.SetExpire(fasthttp.CookieExpireDelete)
 	}
 	c.SetSecure(httpd.IsEncrypted(ctx))
 	ctx.Response.Header.SetCookie(c)
 	ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
+}
+
+// newCookie returns a cookie for the whole server that scripts cannot read.
+func newCookie(name, value string, sites fasthttp.CookieSameSite, maxAge int) *fasthttp.Cookie {
+	c := &fasthttp.Cookie{}
+	c.SetKey(name)
+	c.SetValue(value)
+	c.SetPath("/")
+	c.SetHTTPOnly(true)
+	c.SetSameSite(sites)
+	c.SetMaxAge(maxAge)
+	return c
 }

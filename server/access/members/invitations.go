@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
 )
@@ -66,10 +64,10 @@ func (s *Members) Invite(c *api.Request) (any, error) {
 		Email string `json:"email"`
 		Role  string `json:"role"`
 	}
-	err := json.Unmarshal(c.Body, &request, json.RejectUnknownMembers(true))
-	if err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_member", `the body must be like {"email":"anna@shop.example","role":"viewer"}: %.200s`, err)
+	if err := api.Decode(c.Body, &request, "bad_member", `the body must be like {"email":"anna@shop.example","role":"viewer"}`); err != nil {
+		return nil, err
 	}
+	var err error
 	if i.Email, err = parseEmail(request.Email); err != nil {
 		return nil, err
 	}
@@ -122,10 +120,8 @@ func (s *Members) Reset(c *api.Request) (any, error) {
 	var request struct {
 		TwoFactorOff bool `json:"two_factor_off"`
 	}
-	if len(c.Body) > 0 {
-		if err := json.Unmarshal(c.Body, &request, json.RejectUnknownMembers(true)); err != nil {
-			return nil, api.Fail(http.StatusBadRequest, "bad_member", `the body must be like {"two_factor_off":true}: %.200s`, err)
-		}
+	if err := api.DecodeOptional(c.Body, &request, "bad_member", `the body must be like {"two_factor_off":true}`); err != nil {
+		return nil, err
 	}
 	m, err := s.changeable(c)
 	if err == nil {

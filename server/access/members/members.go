@@ -20,8 +20,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+	"github.com/maypok86/otter/v2"
 
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
@@ -152,6 +152,7 @@ func New(documents *docstore.Store, opts Options) *Members {
 		documents: documents, members: docstore.Open(documents, &memberSpec), roles: docstore.Open(documents, &roleSpec),
 		sessions: docstore.Open(documents, &sessionSpec), invitations: docstore.Open(documents, &invitationSpec),
 		opts: opts, hashing: make(chan struct{}, maxHashing),
+		ceremonies: ceremonies{otter.Must(&otter.Options[string, ceremony]{MaximumSize: maxCeremonies})},
 	}}
 }
 
@@ -306,8 +307,8 @@ func (s *Members) Put(c *api.Request) (any, error) {
 		Disabled *bool   `json:"disabled"`
 		Provider *bool   `json:"provider"` // false: the account no longer belongs to a person at the identity provider
 	}
-	if err := json.Unmarshal(c.Body, &change, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_member", `the body must be like {"role":"viewer"}: %.200s`, err)
+	if err := api.Decode(c.Body, &change, "bad_member", `the body must be like {"role":"viewer"}`); err != nil {
+		return nil, err
 	}
 	if change.Provider != nil && *change.Provider {
 		return nil, api.Fail(http.StatusBadRequest, "bad_member", "provider can only become false; it becomes true when the person signs in there")

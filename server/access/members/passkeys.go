@@ -12,12 +12,12 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/go-webauthn/webauthn/protocol"
 	"github.com/go-webauthn/webauthn/webauthn"
+	"github.com/maypok86/otter/v2"
 
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
@@ -65,8 +65,7 @@ func passkeyViews(m *Member) []passkeyView {
 // ceremonies are the challenges that devices have not signed yet. The leader has them, since all sign-ins go there. Each can be
 // signed once.
 type ceremonies struct {
-	mu   sync.Mutex
-	open map[string]ceremony // by challenge
+	open *otter.Cache[string, ceremony] // by challenge; if somebody floods the server, others try again
 }
 
 type ceremony struct {
@@ -77,30 +76,12 @@ type ceremony struct {
 }
 
 func (c *ceremonies) put(session *webauthn.SessionData, page string, creates bool, now time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.open == nil {
-		c.open = map[string]ceremony{}
-	}
-	if len(c.open) >= maxCeremonies {
-		for challenge, old := range c.open {
-			if !old.ends.After(now) {
-				delete(c.open, challenge)
-			}
-		}
-	}
-	if len(c.open) >= maxCeremonies {
-		clear(c.open) // somebody floods the server; others try again
-	}
-	c.open[session.Challenge] = ceremony{*session, page, creates, now.Add(ceremonyLife)}
+	c.open.Set(session.Challenge, ceremony{*session, page, creates, now.Add(ceremonyLife)})
 }
 
 // take returns the ceremony of a challenge, which cannot be used again.
 func (c *ceremonies) take(challenge, page string, creates bool, now time.Time) (*webauthn.SessionData, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	found, ok := c.open[challenge]
-	delete(c.open, challenge)
+	found, ok := c.open.Invalidate(challenge)
 	if !ok || found.creates != creates || found.page != page || !found.ends.After(now) {
 		return nil, api.Fail(http.StatusUnauthorized, "passkey_expired", "this took too long; try again")
 	}
@@ -155,15 +136,11 @@ func relyingParty(page string) (party *webauthn.WebAuthn, domain string, err err
 
 // StartPasskey returns the options with which the browser creates a passkey for the caller. It needs the password, since a passkey
 // replaces it.
-func (s *Members) StartPasskey(c *api.Request) (any, error) {
+func (s *Members) StartPasskey(c *api.Request, m *Member) (any, error) {
 	var request struct {
 		Password string `json:"password"`
 	}
-	if err := s.read(c, &request, `{"password":"..."}`); err != nil {
-		return nil, err
-	}
-	m, err := s.caller(c)
-	if err != nil {
+	if err := read(c, &request, `{"password":"..."}`); err != nil {
 		return nil, err
 	}
 	party, domain, err := relyingParty(c.Page)
@@ -200,12 +177,12 @@ func encodeOptions(options any) (jsontext.Value, error) {
 }
 
 // AddPasskey stores a passkey that the browser has created.
-func (s *Members) AddPasskey(c *api.Request) (any, error) {
+func (s *Members) AddPasskey(c *api.Request, m *Member) (any, error) {
 	var request struct {
 		Name     string         `json:"name"`
 		Response jsontext.Value `json:"response"`
 	}
-	if err := s.read(c, &request, `{"name":"Laptop","response":{...}}`); err != nil {
+	if err := read(c, &request, `{"name":"Laptop","response":{...}}`); err != nil {
 		return nil, err
 	}
 	request.Name = strings.TrimSpace(request.Name)
@@ -224,12 +201,6 @@ func (s *Members) AddPasskey(c *api.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	m, err := s.caller(c)
-	if err != nil {
-		return nil, err
-	}
 	credential, err := party.CreateCredential(holder{m, domain}, *session, response) // checks that it is for this member
 	if err != nil {
 		return nil, errBadPasskey(err)
@@ -242,20 +213,11 @@ func (s *Members) AddPasskey(c *api.Request) (any, error) {
 	}
 	credential.Attestation = webauthn.CredentialAttestation{} // says who made the device
 	m.Passkeys = append(m.Passkeys, passkey{Name: request.Name, Domain: domain, Created: c.Now.UTC().Truncate(time.Second), Credential: *credential})
-	if err := s.put(c.Context, m); err != nil {
-		return nil, err
-	}
 	return passkeyViews(m)[len(m.Passkeys)-1], nil
 }
 
 // DeletePasskey removes one of the caller's passkeys.
-func (s *Members) DeletePasskey(c *api.Request) (any, error) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	m, err := s.caller(c)
-	if err != nil {
-		return nil, err
-	}
+func (s *Members) DeletePasskey(c *api.Request, m *Member) (any, error) {
 	i := slices.IndexFunc(m.Passkeys, func(p passkey) bool { return p.id() == c.Name })
 	if i < 0 {
 		return nil, api.Fail(http.StatusNotFound, "not_found", "you have no passkey %.40q", c.Name)
@@ -264,7 +226,7 @@ func (s *Members) DeletePasskey(c *api.Request) (any, error) {
 	if len(m.Passkeys) == 0 && m.TwoFactor.Passkeys {
 		return nil, api.Fail(http.StatusConflict, "in_use", "this passkey is your second factor; turn off two-factor authentication first")
 	}
-	return api.Deleted, s.put(c.Context, m)
+	return api.Deleted, nil
 }
 
 // StartPasskeySignIn returns the options with which a browser signs in. Without an email address, the browser offers the passkeys that

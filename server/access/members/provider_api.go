@@ -112,14 +112,7 @@ func sendHome(ctx *fasthttp.RequestCtx, problem string) {
 }
 
 func (a *API) setAttemptCookie(ctx *fasthttp.RequestCtx, value string, maxAge int) {
-	c := fasthttp.AcquireCookie()
-	defer fasthttp.ReleaseCookie(c)
-	c.SetKey(attemptCookie)
-	c.SetValue(value)
-	c.SetPath("/")
-	c.SetHTTPOnly(true)
-	c.SetSameSite(fasthttp.CookieSameSiteLaxMode)
-	c.SetMaxAge(maxAge)
+	c := newCookie(attemptCookie, value, fasthttp.CookieSameSiteLaxMode, maxAge)
 	c.SetSecure(strings.HasPrefix(a.env.HTTP.OwnURL(ctx), "https:"))
 	ctx.Response.Header.SetCookie(c)
 }

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
@@ -83,8 +81,8 @@ func (s *Members) PutRole(c *api.Request) (any, error) {
 		return nil, err
 	}
 	var r Role
-	if err := json.Unmarshal(c.Body, &r, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_role", `the body must be like {"hidden":["email","user.phone"],"min_persons":10}: %.200s`, err)
+	if err := api.Decode(c.Body, &r, "bad_role", `the body must be like {"hidden":["email","user.phone"],"min_persons":10}`); err != nil {
+		return nil, err
 	}
 	switch {
 	case !api.IsLine(c.Name, 1, MaxNameBytes) || LevelOf(c.Name) != auth.Open:

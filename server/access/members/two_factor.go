@@ -79,13 +79,7 @@ func stepOf(secret, code string, now time.Time) int64 {
 }
 
 // StartTwoFactor returns a new secret for the caller's authenticator app. Nothing changes until a code confirms it.
-func (s *Members) StartTwoFactor(c *api.Request) (any, error) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	m, err := s.caller(c)
-	if err != nil {
-		return nil, err
-	}
+func (s *Members) StartTwoFactor(c *api.Request, m *Member) (any, error) {
 	if m.TwoFactor.isOn() {
 		return nil, api.Fail(http.StatusConflict, "two_factor_on", "two-factor authentication is already on; turn it off first")
 	}
@@ -105,26 +99,17 @@ func (s *Members) StartTwoFactor(c *api.Request) (any, error) {
 	}
 	_ = encoder.Close() // a strings.Builder does not fail
 	m.TwoFactor.Pending = key.Secret()
-	if err := s.put(c.Context, m); err != nil {
-		return nil, err
-	}
 	return map[string]string{"secret": key.Secret(), "url": key.URL(), "picture": picture.String()}, nil
 }
 
 // ConfirmTwoFactor turns on two-factor authentication with a code of the app, or with the caller's passkeys, and returns the
 // recovery codes.
-func (s *Members) ConfirmTwoFactor(c *api.Request) (any, error) {
+func (s *Members) ConfirmTwoFactor(c *api.Request, m *Member) (any, error) {
 	var request struct {
 		Code     string `json:"code"`
 		Passkeys bool   `json:"passkeys"`
 	}
-	if err := s.read(c, &request, `{"code":"123456"} or {"passkeys":true}`); err != nil {
-		return nil, err
-	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	m, err := s.caller(c)
-	if err != nil {
+	if err := read(c, &request, `{"code":"123456"} or {"passkeys":true}`); err != nil {
 		return nil, err
 	}
 	next := twoFactor{Secret: m.TwoFactor.Pending}
@@ -145,31 +130,22 @@ func (s *Members) ConfirmTwoFactor(c *api.Request) (any, error) {
 		codes[i] = code[:4] + "-" + code[4:8] + "-" + code[8:12] + "-" + code[12:]
 	}
 	m.TwoFactor = next
-	if err := s.put(c.Context, m); err != nil {
-		return nil, err
-	}
 	return map[string][]string{"recovery_codes": codes}, nil
 }
 
 // StopTwoFactor turns off the caller's two-factor authentication. It needs the password.
-func (s *Members) StopTwoFactor(c *api.Request) (any, error) {
+func (s *Members) StopTwoFactor(c *api.Request, m *Member) (any, error) {
 	var request struct {
 		Password string `json:"password"`
 	}
-	if err := s.read(c, &request, `{"password":"..."}`); err != nil {
-		return nil, err
-	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	m, err := s.caller(c)
-	if err != nil {
+	if err := read(c, &request, `{"password":"..."}`); err != nil {
 		return nil, err
 	}
 	if err := s.confirm(c, m, request.Password); err != nil {
 		return nil, err
 	}
 	m.TwoFactor = twoFactor{}
-	return map[string]bool{"two_factor": false}, s.put(c.Context, m)
+	return map[string]bool{"two_factor": false}, nil
 }
 
 func errWrongCode() error {

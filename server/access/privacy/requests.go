@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/server/access/erasures"
 	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
@@ -139,8 +137,8 @@ func (a *API) Create(c *api.Request) (any, error) {
 		Reference string    `json:"reference"`
 		Received  time.Time `json:"received"`
 	}
-	if err := json.Unmarshal(c.Body, &body, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_privacy_request", `the body must be like {"kind":"access","user":"u1"}: %.200s`, err)
+	if err := api.Decode(c.Body, &body, "bad_privacy_request", `the body must be like {"kind":"access","user":"u1"}`); err != nil {
+		return nil, err
 	}
 	r = Request{Kind: body.Kind, User: body.User, Reference: body.Reference, Received: body.Received, State: Open}
 	if r.Received.IsZero() {
@@ -193,10 +191,8 @@ func (a *API) Finish(c *api.Request) (any, error) {
 		Refuse bool   `json:"refuse"`
 		Note   string `json:"note"`
 	}
-	if len(c.Body) > 0 {
-		if err := json.Unmarshal(c.Body, &body, json.RejectUnknownMembers(true)); err != nil {
-			return nil, api.Fail(http.StatusBadRequest, "bad_privacy_request", `the body must be like {"note":"sent by post"}: %.200s`, err)
-		}
+	if err := api.DecodeOptional(c.Body, &body, "bad_privacy_request", `the body must be like {"note":"sent by post"}`); err != nil {
+		return nil, err
 	}
 	a.writing.Lock()
 	defer a.writing.Unlock()

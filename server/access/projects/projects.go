@@ -15,7 +15,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
 
 	"spoor/cluster/datadir"
@@ -163,8 +162,8 @@ func (a *API) hasRole(member *httpd.Member, project string) bool {
 // putProject creates a project, or changes its title.
 func (a *API) putProject(c *api.Request) (any, error) {
 	var p Project
-	if err := json.Unmarshal(c.Body, &p, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_project", `the body must be like {"title":"Staging"}: %.200s`, err)
+	if err := api.Decode(c.Body, &p, "bad_project", `the body must be like {"title":"Staging"}`); err != nil {
+		return nil, err
 	}
 	p.Title = cmp.Or(p.Title, c.Name)
 	switch {

@@ -178,9 +178,10 @@ func invalid(format string, args ...any) error {
 // decode reads an alert from a request and validates it.
 func (a *Alerts) decode(body []byte) (*Alert, error) {
 	var alert Alert
-	if err := json.Unmarshal(body, &alert, json.RejectUnknownMembers(true)); err != nil {
-		return nil, invalid(`the body must be an alert, for example {"title":"No purchases","query":"trend count of purchase last 15m",`+
-			`"condition":{"type":"below","value":1},"channels":["team"]}: %.200s`, err)
+	const expected = `the body must be an alert, for example {"title":"No purchases","query":"trend count of purchase last 15m",` +
+		`"condition":{"type":"below","value":1},"channels":["team"]}`
+	if err := api.Decode(body, &alert, "bad_alert", expected); err != nil {
+		return nil, err
 	}
 	alert.Name, alert.Index = "", 0
 	var given struct{ Condition struct{ Value *float64 } }

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/engine/value"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
@@ -96,8 +94,8 @@ func (a *API) Put(c *api.Request) (any, error) {
 		At   string `json:"at"`
 		Text string `json:"text"`
 	}
-	if err := json.Unmarshal(c.Body, &request, json.RejectUnknownMembers(true)); err != nil {
-		return nil, invalid(`the body must be an annotation, for example {"text":"Release 2.3"}: %.200s`, err)
+	if err := api.Decode(c.Body, &request, "bad_annotation", `the body must be an annotation, for example {"text":"Release 2.3"}`); err != nil {
+		return nil, err
 	}
 	if !api.IsLine(request.Text, 1, MaxTextBytes) {
 		return nil, invalid("text must have 1 to %d bytes of UTF-8 without control characters", MaxTextBytes)

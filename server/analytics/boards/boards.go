@@ -10,8 +10,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/server/analytics/annotations"
 	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
@@ -167,10 +165,8 @@ func (a *API) Put(c *api.Request) (any, error) {
 		return nil, api.Fail(http.StatusRequestEntityTooLarge, "too_large", "the board has %d bytes, the limit is %d",
 			len(c.Body), MaxBoardBytes)
 	}
-	if err := json.Unmarshal(c.Body, &b, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_board",
-			`the body must be a board, for example {"title":"...","tiles":[{"title":"...","query":"..."}]}: %.200s`,
-			err)
+	if err := api.Decode(c.Body, &b, "bad_board", `the body must be a board, for example {"title":"...","tiles":[{"title":"...","query":"..."}]}`); err != nil {
+		return nil, err
 	}
 	if err := a.check(&b); err != nil {
 		return nil, err

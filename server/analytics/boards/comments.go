@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
 	"spoor/server/core/docstore"
@@ -58,8 +56,8 @@ func (a *API) AddComment(c *api.Request) (any, error) {
 		Text string `json:"text"`
 		Tile string `json:"tile"`
 	}
-	if err := json.Unmarshal(c.Body, &request, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_request", `the body must be a comment, for example {"text":"..."}: %.200s`, err)
+	if err := api.Decode(c.Body, &request, "bad_request", `the body must be a comment, for example {"text":"..."}`); err != nil {
+		return nil, err
 	}
 	if request.Text == "" || len(request.Text) > maxCommentBytes || len(request.Tile) > MaxTitleBytes {
 		return nil, api.Fail(http.StatusBadRequest, "bad_board", "a comment must have 1 to %d bytes", maxCommentBytes)

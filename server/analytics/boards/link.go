@@ -6,8 +6,6 @@ import (
 	"encoding/base64"
 	"net/http"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
 	"spoor/server/core/docstore"
@@ -84,9 +82,8 @@ func (a *API) linkOf(b *Board) *Link {
 // PutLink creates the public link of a board, or changes its options.
 func (a *API) PutLink(c *api.Request) (any, error) {
 	var options linkOptions
-	if err := json.Unmarshal(c.Body, &options, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_request",
-			`the body must have the options of the link, for example {"embed":true}: %.200s`, err)
+	if err := api.Decode(c.Body, &options, "bad_request", `the body must have the options of the link, for example {"embed":true}`); err != nil {
+		return nil, err
 	}
 	b, err := a.boards.Save(c, func(*Board) (*Board, error) {
 		b, err := a.boards.Get(c.Name)

@@ -102,10 +102,7 @@ func (a *API) admitVisitor(ctx *fasthttp.RequestCtx) (*Board, error) {
 	h := &ctx.Response.Header
 	h.Set(fasthttp.HeaderCacheControl, "no-store")
 	h.Set("X-Robots-Tag", "noindex, nofollow")
-	if err := a.env.HTTP.CheckReady(); err != nil {
-		return nil, err
-	}
-	if err := a.env.HTTP.LimitVisitor(ctx); err != nil {
+	if err := a.env.HTTP.AdmitVisitor(ctx); err != nil {
 		return nil, err
 	}
 	board := a.Find(string(ctx.QueryArgs().Peek("link")))

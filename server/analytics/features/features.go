@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/maypok86/otter/v2"
 
 	"spoor/engine/query/feature"
@@ -207,8 +206,8 @@ func (f *Features) Put(c *api.Request) (any, error) {
 		Definition  string  `json:"definition"`
 		Description *string `json:"description"`
 	}
-	if err := json.Unmarshal(c.Body, &request, json.RejectUnknownMembers(true)); err != nil {
-		return nil, invalid(`the body must be a feature, for example {"definition":"count of purchase last 30d"}: %.200s`, err)
+	if err := api.Decode(c.Body, &request, "bad_feature", `the body must be a feature, for example {"definition":"count of purchase last 30d"}`); err != nil {
+		return nil, err
 	}
 	if !goodName.MatchString(c.Name) {
 		return nil, invalid("the name of a feature has lower-case letters, digits and underscores, such as orders_30d")

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/engine/query/feature"
 	"spoor/server/core/api"
 )
@@ -56,8 +54,8 @@ func (f *Features) Preview(c *api.Request) (any, error) {
 	var request struct {
 		Definition string `json:"definition"`
 	}
-	if err := json.Unmarshal(c.Body, &request, json.RejectUnknownMembers(true)); err != nil {
-		return nil, invalid(`the body must be a definition, for example {"definition":"count of purchase last 30d"}: %.200s`, err)
+	if err := api.Decode(c.Body, &request, "bad_feature", `the body must be a definition, for example {"definition":"count of purchase last 30d"}`); err != nil {
+		return nil, err
 	}
 	one, err := parse(c.Name, request.Definition)
 	if err != nil {

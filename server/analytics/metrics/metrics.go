@@ -15,7 +15,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/query/parser"
@@ -221,8 +220,8 @@ var goodName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,99}$`)
 // Put creates or replaces a metric.
 func (m *Metrics) Put(c *api.Request) (any, error) {
 	var metric Metric
-	if err := json.Unmarshal(c.Body, &metric, json.RejectUnknownMembers(true)); err != nil {
-		return nil, invalid(`the body must be a metric, for example {"query":"trend count of purchase every 1m"}: %.200s`, err)
+	if err := api.Decode(c.Body, &metric, "bad_metric", `the body must be a metric, for example {"query":"trend count of purchase every 1m"}`); err != nil {
+		return nil, err
 	}
 	metric.Name, metric.Index, metric.Warnings = "", 0, nil
 	if !goodName.MatchString(c.Name) {

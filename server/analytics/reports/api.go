@@ -2,7 +2,6 @@ package reports
 
 import (
 	"context"
-	"errors"
 
 	"github.com/valyala/fasthttp"
 
@@ -78,7 +77,7 @@ func readerOf(ctx *fasthttp.RequestCtx) Reader {
 }
 
 func (p *pages) getUnsubscribe(ctx *fasthttp.RequestCtx, _ httpd.Target) error {
-	if err := errors.Join(p.env.HTTP.CheckReady(), p.env.HTTP.LimitVisitor(ctx)); err != nil {
+	if err := p.env.HTTP.AdmitVisitor(ctx); err != nil {
 		return err
 	}
 	page, status := p.reports.AskUnsubscribe(readerOf(ctx))
@@ -88,7 +87,7 @@ func (p *pages) getUnsubscribe(ctx *fasthttp.RequestCtx, _ httpd.Target) error {
 
 // postUnsubscribe serves the button of the page, and mail programs that unsubscribe with one click (RFC 8058).
 func (p *pages) postUnsubscribe(ctx *fasthttp.RequestCtx, to httpd.Target) error {
-	if err := errors.Join(p.env.HTTP.CheckReady(), p.env.HTTP.LimitVisitor(ctx)); err != nil {
+	if err := p.env.HTTP.AdmitVisitor(ctx); err != nil {
 		return err
 	}
 	b, err := p.env.HTTP.ReadBody(ctx, to.MaxBody)

@@ -17,7 +17,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"spoor/server/analytics/boards"
@@ -135,9 +134,10 @@ func (r *Reports) find(name string) (*Report, error) {
 // decode reads a report from a request and validates it.
 func (r *Reports) decode(body []byte) (*Report, error) {
 	report := Report{Schedule: Schedule{Hour: defaultHour}}
-	if err := json.Unmarshal(body, &report, json.RejectUnknownMembers(true)); err != nil {
-		return nil, invalid(`the body must be a report, for example {"title":"Weekly numbers","board":"growth",`+
-			`"schedule":{"every":"week","timezone":"Europe/Berlin"},"emails":["ada@example.com"]}: %.200s`, err)
+	const expected = `the body must be a report, for example {"title":"Weekly numbers","board":"growth",` +
+		`"schedule":{"every":"week","timezone":"Europe/Berlin"},"emails":["ada@example.com"]}`
+	if err := api.Decode(body, &report, "bad_report", expected); err != nil {
+		return nil, err
 	}
 	report.Name = ""
 	report.Index = 0
@@ -309,10 +309,8 @@ type testRequest struct {
 // Send sends a report now, and returns when it has arrived.
 func (r *Reports) Send(c *api.Request) (any, error) {
 	var request testRequest
-	if len(c.Body) > 0 {
-		if err := json.Unmarshal(c.Body, &request, json.RejectUnknownMembers(true)); err != nil {
-			return nil, invalid(`the body must say where to send the test, for example {"emails":["ada@example.com"]}: %.200s`, err)
-		}
+	if err := api.DecodeOptional(c.Body, &request, "bad_report", `the body must say where to send the test, for example {"emails":["ada@example.com"]}`); err != nil {
+		return nil, err
 	}
 	var report *Report
 	var err error

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/server/archive"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
@@ -88,8 +86,8 @@ type create struct {
 // Create starts an export, or a schedule of exports. Repeating a request has no effect.
 func (x *Exports) Create(c *api.Request) (any, error) {
 	var r create
-	if err := json.Unmarshal(c.Body, &r, json.RejectUnknownMembers(true)); err != nil {
-		return nil, bad(`the body must be an export, for example {"name":"may","from":"2026-05-01","to":"2026-06-01","format":"parquet"}: %.200s`, err)
+	if err := api.Decode(c.Body, &r, "bad_export", `the body must be an export, for example {"name":"may","from":"2026-05-01","to":"2026-06-01","format":"parquet"}`); err != nil {
+		return nil, err
 	}
 	if err := checkName(r.Name); err != nil {
 		return nil, err

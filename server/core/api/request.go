@@ -100,3 +100,19 @@ func ReadJSON(data []byte, into any, opts ...json.Options) error {
 	}
 	return nil
 }
+
+// Decode decodes a body that must have no unknown members. Otherwise, the response has the code, and begins with what is expected.
+func Decode(body []byte, into any, code, expected string) error {
+	if err := json.Unmarshal(body, into, json.RejectUnknownMembers(true)); err != nil {
+		return Fail(http.StatusBadRequest, code, "%s: %.200s", expected, err)
+	}
+	return nil
+}
+
+// DecodeOptional is Decode for a body that can be empty.
+func DecodeOptional(body []byte, into any, code, expected string) error {
+	if len(body) == 0 {
+		return nil
+	}
+	return Decode(body, into, code, expected)
+}

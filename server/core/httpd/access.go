@@ -254,6 +254,14 @@ func (s *Server) LimitVisitor(ctx *fasthttp.RequestCtx) error {
 	return s.CheckRate(visitorKey, s.ClientAddress(ctx))
 }
 
+// AdmitVisitor is LimitVisitor for a request that needs the node to be ready.
+func (s *Server) AdmitVisitor(ctx *fasthttp.RequestCtx) error {
+	if err := s.CheckReady(); err != nil {
+		return err
+	}
+	return s.LimitVisitor(ctx)
+}
+
 // checkLocalRequest protects a server without keys from websites that its user visits: the request must
 // name this machine by address or as localhost, which defeats DNS rebinding, and must not come from a
 // page of another website.

@@ -292,13 +292,15 @@ func (b *Body) Restore(ctx *fasthttp.RequestCtx) {
 	ctx.Request.SetBody(b.Data)
 }
 
-// ReadJSON decodes a small body, which must have no unknown members.
+// ReadJSON decodes a small body, which must have no unknown members. The body stays in the request, so that ServeHere can still
+// forward it.
 func (s *Server) ReadJSON(ctx *fasthttp.RequestCtx, to Target, into any) error {
 	b, err := s.ReadBody(ctx, to.MaxBody)
 	if err != nil {
 		return err
 	}
 	defer b.Release()
+	b.Restore(ctx)
 	if len(b.Data) == 0 && to.OptionalBody {
 		return nil
 	}

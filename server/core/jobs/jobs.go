@@ -16,8 +16,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json"
-
 	"spoor/server/core/api"
 )
 
@@ -327,9 +325,8 @@ type report struct {
 // stop.
 func (a *Jobs) Put(c *api.Request) (any, error) {
 	var r report
-	if err := json.Unmarshal(c.Body, &r, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_job",
-			`the body must be a report, for example {"kind":"replay","unit":"events","done":1,"total":2}: %.200s`, err)
+	if err := api.Decode(c.Body, &r, "bad_job", `the body must be a report, for example {"kind":"replay","unit":"events","done":1,"total":2}`); err != nil {
+		return nil, err
 	}
 	if r.State == "" {
 		r.State = Running

@@ -103,13 +103,7 @@ func (a *API) Token(r *api.Request) (any, error) {
 
 // readOptional decodes a body, unless it is empty.
 func readOptional(body []byte, into any) error {
-	if len(body) == 0 {
-		return nil
-	}
-	if err := json.Unmarshal(body, into, json.RejectUnknownMembers(true)); err != nil {
-		return api.Fail(http.StatusBadRequest, "bad_request", "the body is not the expected JSON object: %.200s", err)
-	}
-	return nil
+	return api.DecodeOptional(body, into, "bad_request", "the body is not the expected JSON object")
 }
 
 // memberFailure returns the response to an error of Members.

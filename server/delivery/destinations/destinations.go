@@ -199,9 +199,10 @@ func invalid(format string, args ...any) error {
 // not show them.
 func (d *Destinations) decode(body []byte, old *Destination) (*Destination, error) {
 	var v Destination
-	if err := json.Unmarshal(body, &v, json.RejectUnknownMembers(true)); err != nil {
-		return nil, invalid(`the body must be a destination, for example {"title":"CRM","type":"webhook","url":"https://crm.example/events",`+
-			`"events":["purchase"]}: %.200s`, err)
+	const expected = `the body must be a destination, for example {"title":"CRM","type":"webhook","url":"https://crm.example/events",` +
+		`"events":["purchase"]}`
+	if err := api.Decode(body, &v, "bad_destination", expected); err != nil {
+		return nil, err
 	}
 	if old != nil && old.Type == v.Type {
 		if v.URL == "" {

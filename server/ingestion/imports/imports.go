@@ -225,9 +225,8 @@ func (a *API) Create(r *api.Request) (any, error) {
 		Name string `json:"name"`
 		Size int64  `json:"size"`
 	}
-	if err := json.Unmarshal(r.Body, &file, json.RejectUnknownMembers(true)); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_import",
-			`the body must name a file and its size, for example {"name":"orders.csv","size":1024}: %.200s`, err)
+	if err := api.Decode(r.Body, &file, "bad_import", `the body must name a file and its size, for example {"name":"orders.csv","size":1024}`); err != nil {
+		return nil, err
 	}
 	return a.create(file.Name, file.Size)
 }
@@ -367,9 +366,8 @@ func (s *settings) conversion() (importer.Conversion, error) {
 // openFile returns the sources to read with the settings in the body of a request.
 func openFile(fsys vfs.FS, path string, status Status, body []byte) (file io.Closer, sources []importer.Source, err error) {
 	var s settings
-	if err := json.Unmarshal(body, &s, json.RejectUnknownMembers(true)); err != nil {
-		return nil, nil, api.Fail(http.StatusBadRequest, "bad_import",
-			`the body must say how to read the file, for example {"from":"","mapping":null}: %.200s`, err)
+	if err := api.Decode(body, &s, "bad_import", `the body must say how to read the file, for example {"from":"","mapping":null}`); err != nil {
+		return nil, nil, err
 	}
 	conversion, err := s.conversion()
 	if err != nil {
