@@ -7,8 +7,6 @@
 package web
 
 import (
-	"bytes"
-	"compress/gzip"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -53,20 +51,9 @@ func NewSDKScript(at string, script []byte) (*SDKScript, error) {
 	extension := path.Ext(at)
 	f := &SDKScript{
 		path: at, before: strings.TrimSuffix(at, extension) + ".", after: extension,
-		hash: hex.EncodeToString(sum[:hashBytes]), plain: script,
+		hash: hex.EncodeToString(sum[:hashBytes]), plain: script, packed: compressed(script),
 	}
-	var packed bytes.Buffer
-	w, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
-	if err == nil {
-		_, err = w.Write(script)
-	}
-	if err == nil {
-		err = w.Close()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("compress script: %w", err)
-	}
-	f.packed = packed.Bytes()
+
 	return f, nil
 }
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"spoor/server/delivery/notify"
 )
 
 // Key names a group: the values of `by` as a JSON array, such as ["DE"].
@@ -86,11 +88,7 @@ func (k Key) name() string {
 			names[i] = fmt.Sprint(v)
 		}
 	}
-	text := []rune(strings.Join(strings.Fields(strings.Join(names, " · ")), " "))
-	if len(text) > maxNameLetters {
-		text = append(text[:maxNameLetters-1], '…')
-	}
-	return string(text)
+	return notify.Truncate(strings.Join(strings.Fields(strings.Join(names, " · ")), " "), maxNameLetters)
 }
 
 // namesOf lists groups: "DE, FR and 3 more".

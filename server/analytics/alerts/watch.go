@@ -127,12 +127,6 @@ func (a *Alerts) forget() {
 	clear(a.observed)
 }
 
-// CheckAll checks the alerts that are due, and waits for the results.
-func (a *Alerts) CheckAll(ctx context.Context) {
-	a.startChecks(ctx)
-	a.checks.Wait()
-}
-
 // startChecks begins to check the alerts that are due. A slow one does not delay the others.
 func (a *Alerts) startChecks(ctx context.Context) {
 	documents := a.alerts.AllStored()

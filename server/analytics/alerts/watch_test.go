@@ -125,7 +125,7 @@ func TestAnAlertWaitsForItsTimeAndTellsEachChangeOnce(t *testing.T) {
 	pass := func(minutes int, value float64) string {
 		for range minutes * 6 {
 			w.set(func() { w.now = w.now.Add(10 * time.Second); w.value = value })
-			a.CheckAll(t.Context())
+			checkAll(t.Context(), a)
 		}
 		w.settle(t.Context(), a)
 		return a.status(a.alerts.Find("buys")).State
@@ -154,7 +154,7 @@ func TestAMutedAlertIsToldWhenItStillFiresAfterwards(t *testing.T) {
 	}
 	pass := func(d time.Duration, value float64) {
 		w.set(func() { w.now = w.now.Add(d); w.value = value })
-		a.CheckAll(t.Context())
+		checkAll(t.Context(), a)
 		w.settle(t.Context(), a)
 	}
 	mute(time.Hour)
@@ -187,14 +187,14 @@ func TestNoChangeIsLostWhateverHappensToLeaders(t *testing.T) {
 			for range random.IntN(3) { // leaders that end too early
 				ctx, stop := context.WithCancel(t.Context())
 				a := w.leader()
-				a.CheckAll(ctx)
+				checkAll(ctx, a)
 				a.sendPending(ctx)
 				time.Sleep(time.Duration(random.IntN(1500)) * time.Microsecond)
 				stop()
 			}
 			w.set(func() { w.failing = false })
 			a := w.leader()
-			a.CheckAll(t.Context())
+			checkAll(t.Context(), a)
 			w.settle(t.Context(), a)
 			want = append(want, []string{fires, resolves}[i%2])
 		}
@@ -230,7 +230,7 @@ func TestGroupsThatChangeTogetherAreOneMessage(t *testing.T) {
 		a := w.leader() // each time another one
 		for range 2 {
 			w.set(func() { w.now = w.now.Add(d / 2) })
-			a.CheckAll(t.Context())
+			checkAll(t.Context(), a)
 			w.settle(t.Context(), a)
 		}
 		return w.titles()
@@ -290,7 +290,7 @@ func TestDeletingAnAlertThatFiresClosesItsIncident(t *testing.T) {
 	w.put(w.putChannel, "oncall", `{"type":"pagerduty","secret":"key","url":%q}`, pagerDuty.URL)
 	w.put(a.Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":["oncall"]}`)
 	w.set(func() { w.value = 0 })
-	a.CheckAll(t.Context())
+	checkAll(t.Context(), a)
 	w.settle(t.Context(), a)
 	require.Equal(t, "trigger spoor-buys", <-actions)
 	_, err := a.Delete(&api.Request{Context: t.Context(), Name: "buys"})
@@ -306,10 +306,16 @@ func TestAPanicEndsOneCheckOnly(t *testing.T) {
 	a := w.leader()
 	w.put(a.Put, "buys", `{"title":"No purchases","query":"q","condition":{"type":"below","value":1},"channels":[]}`)
 	w.groups = func(time.Time) map[string]float64 { panic("a bug") }
-	a.CheckAll(t.Context())
+	checkAll(t.Context(), a)
 	require.Contains(t, a.status(a.alerts.Find("buys")).Error, "internal error")
 	w.groups = nil
 	w.set(func() { w.now = w.now.Add(maxInterval) })
-	a.CheckAll(t.Context())
+	checkAll(t.Context(), a)
 	require.Equal(t, "ok", a.status(a.alerts.Find("buys")).State)
+}
+
+// checkAll checks the alerts that are due, and waits for the results.
+func checkAll(ctx context.Context, a *Alerts) {
+	a.startChecks(ctx)
+	a.checks.Wait()
 }

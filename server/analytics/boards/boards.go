@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 
@@ -82,7 +83,7 @@ type API struct {
 	boards   *docstore.Collection[Board]
 	links    *docstore.Collection[[]byte]
 	comments *docstore.Collection[[]Comment]
-	shared   sharedResults // of boards with a public link
+	shared   atomic.Pointer[sharedResults] // of boards with a public link
 }
 
 // Register adds the feature to a server.
@@ -91,7 +92,8 @@ func Register(env *platform.Env, runner *queries.Runner, notes *annotations.API)
 		env: env, runner: runner, annotations: notes, boards: docstore.Open(env.Documents, &Boards),
 		links: docstore.Open(env.Documents, &linkSpec), comments: docstore.Open(env.Documents, &commentsSpec),
 	}
-	env.OnErasure(a.shared.clear)
+	_ = a.resetShared(0) // it never fails
+	env.OnErasure(a.resetShared)
 	env.HTTP.Add([]httpd.Route{
 		{Method: "GET", Path: "/api/boards", Name: "boards", Key: auth.Read, Restricted: true, JSON: a.List},
 		{Method: "GET", Path: "/api/boards/*/link", Name: "board_link", Key: auth.Admin, JSON: a.GetLink},

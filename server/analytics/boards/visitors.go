@@ -1,12 +1,13 @@
 package boards
 
 import (
+	"context"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+	"github.com/maypok86/otter/v2"
 	"github.com/valyala/fasthttp"
 
 	"spoor/server/analytics/annotations"
@@ -25,17 +26,13 @@ const (
 	sharedResultAge = time.Minute
 	// failedResultAge is how long a query that failed is not repeated.
 	failedResultAge = 5 * time.Second
-	// maxSharedResults and maxSharedBytes limit the memory for results.
-	maxSharedResults = 1000
-	maxSharedBytes   = 32 << 20
+	// maxSharedBytes limits the memory for results, each of which counts as at least minSharedBytes.
+	minSharedBytes = 32 << 10
+	maxSharedBytes = 32 << 20
 )
 
 // sharedResults are the latest results for visitors. All who look at a chart wait for the same query.
-type sharedResults struct {
-	mu    sync.Mutex
-	all   map[sharedChart]*sharedResult
-	bytes int
-}
+type sharedResults = otter.Cache[sharedChart, sharedResult]
 
 type sharedChart struct {
 	board   string
@@ -45,52 +42,17 @@ type sharedChart struct {
 }
 
 type sharedResult struct {
-	done    chan struct{} // closed when the other members are set
-	body    []byte
-	err     error
+	body    []byte        // nil if the query has failed
 	expires time.Duration // on Options.Elapsed
 }
 
-func (r *sharedResult) isDone() bool {
-	select {
-	case <-r.done:
-		return true
-	default:
-		return false
-	}
-}
-
-// result returns the current result of a chart, and whether the caller must compute it.
-func (r *sharedResults) result(chart sharedChart, now time.Duration) (result *sharedResult, isNew bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if found := r.all[chart]; found != nil && (!found.isDone() || now < found.expires) {
-		return found, false
-	}
-	if len(r.all) >= maxSharedResults || r.bytes > maxSharedBytes {
-		r.all = nil
-		r.bytes = 0
-	}
-	if r.all == nil {
-		r.all = map[sharedChart]*sharedResult{}
-	}
-	result = &sharedResult{done: make(chan struct{})}
-	r.all[chart] = result
-	return result, true
-}
-
-func (r *sharedResults) finish(result *sharedResult) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.bytes += len(result.body)
-	close(result.done)
-}
-
-// clear implements platform.Eraser: the groups of a result can be the values of a deleted person.
-func (r *sharedResults) clear(uint64) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.all, r.bytes = nil, 0
+// resetShared implements platform.Eraser: the groups of a result can be the values of a deleted person. It replaces the cache, so
+// that a query that is still running leaves its result in the old one.
+func (a *API) resetShared(uint64) error {
+	a.shared.Store(otter.Must(&otter.Options[sharedChart, sharedResult]{
+		MaximumWeight: maxSharedBytes,
+		Weigher:       func(_ sharedChart, r sharedResult) uint32 { return uint32(max(len(r.body), minSharedBytes)) },
+	}))
 	return nil
 }
 
@@ -150,31 +112,23 @@ func (a *API) getSharedResult(ctx *fasthttp.RequestCtx, _ httpd.Target) error {
 		return err
 	}
 	chart := sharedChart{board: board.Name, version: board.Index, tile: tile, period: period}
-	result, isNew := a.shared.result(chart, a.env.HTTP.Elapsed())
-	if isNew {
-		// The result is for all visitors, so the query goes on if this one leaves.
-		a.env.HTTP.Go(func() { a.computeShared(result, text, board.Public.Annotations) })
+	results := a.shared.Load()
+	if kept, ok := results.GetIfPresent(chart); ok && a.env.HTTP.Elapsed() >= kept.expires {
+		results.Invalidate(chart)
 	}
-	waiting, stop := a.env.HTTP.WhilePresent(ctx, a.env.HTTP.QueryTimeout+a.env.HTTP.WaitTimeout)
-	defer stop()
-	select {
-	case <-result.done:
-	case <-waiting.Done():
-		return api.Fail(fasthttp.StatusServiceUnavailable, "timeout", "the chart takes too long; try again later")
+	compute := func(context.Context, sharedChart) (sharedResult, error) {
+		return a.computeShared(text, board.Public.Annotations), nil
 	}
-	if result.err != nil {
-		return result.err
+	result, err := results.Get(a.env.HTTP.Context(), chart, otter.LoaderFunc[sharedChart, sharedResult](compute))
+	if err != nil || result.body == nil { // what is wrong with a query is for those who wrote it
+		return api.Fail(fasthttp.StatusServiceUnavailable, "unavailable", "this chart cannot be shown now; try again later")
 	}
 	httpd.Respond(ctx, result.body)
 	return nil
 }
 
-// computeShared runs a query for visitors.
-func (a *API) computeShared(result *sharedResult, text string, withAnnotations bool) {
-	defer a.shared.finish(result)
-	// What is wrong with a query is for those who wrote it.
-	result.err = api.Fail(fasthttp.StatusServiceUnavailable, "unavailable", "this chart cannot be shown now; try again later")
-	result.expires = a.env.HTTP.Elapsed() + failedResultAge
+// computeShared runs a query for all visitors, so it goes on if the first one leaves.
+func (a *API) computeShared(text string, withAnnotations bool) sharedResult {
 	var body []byte
 	err := tasks.Try(a.env.Log, func() (err error) { // a visitor must not stop the server
 		body, err = a.runShared(text, withAnnotations)
@@ -182,11 +136,9 @@ func (a *API) computeShared(result *sharedResult, text string, withAnnotations b
 	})
 	if err != nil {
 		a.env.Log.Debug("query of a public link failed", "error", err)
-		return
+		return sharedResult{expires: a.env.HTTP.Elapsed() + failedResultAge}
 	}
-	result.body = body
-	result.err = nil
-	result.expires = a.env.HTTP.Elapsed() + sharedResultAge
+	return sharedResult{body: body, expires: a.env.HTTP.Elapsed() + sharedResultAge}
 }
 
 func (a *API) runShared(text string, withAnnotations bool) ([]byte, error) {

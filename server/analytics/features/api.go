@@ -4,11 +4,9 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
 	"spoor/server/analytics/flags"
@@ -22,26 +20,7 @@ import (
 type personProfile struct {
 	persons.Person
 	*Profile
-	Flags flagValues `json:"flags"`
-}
-
-// flagValues are the values of feature flags, in the order of their names. It is written as an object.
-type flagValues []flags.Result
-
-// MarshalJSONTo implements json.MarshalerTo.
-func (v flagValues) MarshalJSONTo(e *jsontext.Encoder) error {
-	if err := e.WriteToken(jsontext.BeginObject); err != nil {
-		return err
-	}
-	for i := range v {
-		if err := e.WriteToken(jsontext.String(v[i].Flag)); err != nil {
-			return err
-		}
-		if err := json.MarshalEncode(e, v[i].Value); err != nil {
-			return err
-		}
-	}
-	return e.WriteToken(jsontext.EndObject)
+	Flags Values `json:"flags"`
 }
 
 // maxProfiles is how many people a request can ask for.
@@ -93,7 +72,13 @@ func (f *Features) profile(r *api.Request, id string) (*personProfile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &personProfile{Person: p, Profile: values, Flags: slices.DeleteFunc(flagged, func(r flags.Result) bool { return r.Err != nil })}, nil
+	profile := &personProfile{Person: p, Profile: values}
+	for i := range flagged {
+		if result := &flagged[i]; result.Err == nil {
+			profile.Flags = append(profile.Flags, namedValue{result.Flag, result.Value})
+		}
+	}
+	return profile, nil
 }
 
 // postTrainingSet returns the labels in the body with the features that were known at their times. The URL parameter features

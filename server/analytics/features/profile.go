@@ -11,7 +11,6 @@ import (
 	"github.com/maypok86/otter/v2"
 
 	"spoor/engine/query"
-	"spoor/engine/query/feature"
 	"spoor/engine/query/parser"
 	"spoor/server/core/api"
 )
@@ -28,10 +27,12 @@ type Profile struct {
 	At time.Time `json:"at"`
 }
 
-// Values are the features of a person, in the order of their names.
-type Values struct {
-	set    *feature.Set
-	values []any
+// Values are the features or the flags of a person, in the order of their names.
+type Values []namedValue
+
+type namedValue struct {
+	name  string
+	value any
 }
 
 // MarshalJSONTo writes an object.
@@ -39,11 +40,11 @@ func (v Values) MarshalJSONTo(e *jsontext.Encoder) error {
 	if err := e.WriteToken(jsontext.BeginObject); err != nil {
 		return err
 	}
-	for i, one := range v.set.Features {
-		if err := e.WriteToken(jsontext.String(one.Name)); err != nil {
+	for _, one := range v {
+		if err := e.WriteToken(jsontext.String(one.name)); err != nil {
 			return err
 		}
-		if err := json.MarshalEncode(e, v.values[i]); err != nil {
+		if err := json.MarshalEncode(e, one.value); err != nil {
 			return err
 		}
 	}
@@ -57,8 +58,9 @@ func (f *Features) Profile(ctx context.Context, id string) (p *Profile, found bo
 	if err != nil || !found {
 		return nil, found, err
 	}
-	p = &Profile{
-		Cohorts: []string{}, Features: Values{set: current.Set, values: values.Values}, At: time.UnixMicro(values.At).UTC(),
+	p = &Profile{Cohorts: []string{}, At: time.UnixMicro(values.At).UTC()}
+	for i, one := range current.Set.Features {
+		p.Features = append(p.Features, namedValue{one.Name, values.Values[i]})
 	}
 	for i, cohort := range current.Set.Cohorts {
 		if values.IsMember[i] {

@@ -15,6 +15,7 @@ import (
 	"spoor/server/analytics/queries"
 	"spoor/server/analytics/reports/chart"
 	"spoor/server/core/docstore"
+	"spoor/server/delivery/notify"
 )
 
 // content is what a report shows, in the words and numbers of its language.
@@ -178,14 +179,7 @@ func plain(text string) string {
 	for i := range lines {
 		lines[i] = strings.NewReplacer("**", "", "`", "").Replace(strings.TrimLeft(lines[i], "# "))
 	}
-	return shorten(strings.Join(lines, "\n"))
-}
-
-func shorten(text string) string {
-	if letters := []rune(text); len(letters) > maxTextRunes {
-		return string(letters[:maxTextRunes-1]) + "…"
-	}
-	return strings.TrimSpace(text)
+	return notify.Truncate(strings.TrimSpace(strings.Join(lines, "\n")), maxTextRunes)
 }
 
 // periodOf writes the time range of a query.

@@ -87,7 +87,7 @@ func (r *routeMetrics) done(status int, took time.Duration) {
 func (s *Server) requestGauges() map[string]func() float64 {
 	return map[string]func() float64{
 		"spoor_ready":                  func() float64 { return api.GaugeOf(s.Ready() == nil) },
-		"spoor_live_clients":           func() float64 { return float64(s.listeners.count()) },
+		"spoor_live_clients":           func() float64 { return float64(s.listeners.count.Load()) },
 		"spoor_body_bytes":             func() float64 { return float64(s.Admission.Stats().BodyBytes) },
 		"spoor_body_bytes_limit":       func() float64 { return float64(s.BodyMemory) },
 		"spoor_log_room_bytes":         func() float64 { return float64(s.Admission.Stats().LogBytes) },

@@ -210,7 +210,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, s.cancel)
 	defer stop()
 	s.refuse()
-	s.listeners.close()
+	s.listeners.wait()
 	err := s.http.ShutdownWithContext(ctx)
 	s.cancel()
 	s.forwardedMu.Lock() // waits for Handle

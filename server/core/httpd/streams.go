@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -54,19 +55,19 @@ type Subscription interface {
 //
 // The connection leaves fasthttp, so that a waiting client costs one goroutine and no buffers.
 func (s *Server) Listen(ctx *fasthttp.RequestCtx, subscribe func() (Subscription, error)) error {
-	listening, ok := s.listeners.add(s.ctx, s.MaxConns)
-	if !ok {
+	listening, done := s.listeners.add(s.accepting, s.MaxConns)
+	if done == nil {
 		return api.Fail(fasthttp.StatusServiceUnavailable, "too_many_connections",
 			"too many clients listen to events; try again, or ask another node")
 	}
 	subscribed, err := subscribe()
 	if err != nil {
-		listening.done()
+		done()
 		return err
 	}
 	end := func() {
 		subscribed.Close()
-		listening.done()
+		done()
 	}
 	session := ""
 	if member := CallerOf(ctx).Member; member != nil {
@@ -74,7 +75,7 @@ func (s *Server) Listen(ctx *fasthttp.RequestCtx, subscribe func() (Subscription
 	}
 	header := streamHeader(ctx)
 	// fasthttp does not call the handler if the connection breaks before.
-	stop := context.AfterFunc(listening.ctx, end)
+	stop := context.AfterFunc(listening, end)
 	ctx.HijackSetNoResponse(true)
 	ctx.Hijack(func(conn net.Conn) {
 		if inner, ok := conn.(interface{ UnsafeConn() net.Conn }); ok {
@@ -87,7 +88,7 @@ func (s *Server) Listen(ctx *fasthttp.RequestCtx, subscribe func() (Subscription
 		go func() { // without the request, whose memory fasthttp uses again
 			defer end()
 			defer conn.Close()
-			_ = s.stream(listening.ctx, conn, session, header, subscribed)
+			_ = s.stream(listening, conn, session, header, subscribed)
 		}()
 	})
 	return nil
@@ -152,59 +153,34 @@ func (s *Server) stream(ctx context.Context, conn net.Conn, session, header stri
 	}
 }
 
-// listeners counts the clients of live events, and ends them at shutdown.
+// listeners counts the clients of live events.
 type listeners struct {
-	mu      sync.Mutex
-	closed  bool
-	cancels map[*listener]struct{}
+	mu      sync.Mutex // keeps clients from being added while Shutdown begins to wait
+	count   atomic.Int64
 	running sync.WaitGroup
 }
 
-// listener is a client of live events.
-type listener struct {
-	ctx    context.Context // ends after maxListening, and at shutdown
-	cancel context.CancelFunc
-	all    *listeners
-}
-
-// add returns false if there are limit clients, or if the server shuts down.
-func (l *listeners) add(ctx context.Context, limit int) (*listener, bool) {
+// add returns the context of a new client, which ends with accepting and after maxListening. The caller calls done, unless that is
+// nil because there are limit clients, or because the server shuts down.
+func (l *listeners) add(accepting context.Context, limit int) (listening context.Context, done func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || len(l.cancels) >= limit {
-		return nil, false
+	if accepting.Err() != nil || l.count.Load() >= int64(limit) {
+		return nil, nil
 	}
-	if l.cancels == nil {
-		l.cancels = map[*listener]struct{}{}
-	}
-	n := &listener{all: l}
-	n.ctx, n.cancel = context.WithTimeout(ctx, maxListening)
-	l.cancels[n] = struct{}{}
+	l.count.Add(1)
 	l.running.Add(1)
-	return n, true
+	listening, cancel := context.WithTimeout(accepting, maxListening)
+	return listening, func() {
+		cancel()
+		l.count.Add(-1)
+		l.running.Done()
+	}
 }
 
-func (n *listener) done() {
-	n.cancel()
-	n.all.mu.Lock()
-	delete(n.all.cancels, n)
-	n.all.mu.Unlock()
-	n.all.running.Done()
-}
-
-func (l *listeners) count() int {
+// wait returns when all streams have ended. Call it after the context of add has.
+func (l *listeners) wait() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.cancels)
-}
-
-// close ends all streams, and waits for them.
-func (l *listeners) close() {
-	l.mu.Lock()
-	l.closed = true
-	for n := range l.cancels {
-		n.cancel()
-	}
-	l.mu.Unlock()
 	l.running.Wait()
 }

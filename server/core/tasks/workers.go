@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"time"
 
 	"spoor/engine"
 )
@@ -103,4 +104,15 @@ func (ws *Workers[W]) stop(selects func(name string, version uint64) bool) {
 		delete(ws.running, name)
 		ws.mu.Unlock()
 	}
+}
+
+// keepEvery is how soon a worker follows a change of its document.
+const keepEvery = 500 * time.Millisecond
+
+// Job returns a job that calls Keep, and that stops all workers when it stops.
+func (ws *Workers[W]) Job(name string, documents func() []engine.Document, start func(name string) (W, bool)) Job {
+	return Job{Name: name, Every: keepEvery, Stop: ws.StopAll, Run: func(ctx context.Context) error {
+		ws.Keep(ctx, documents, start)
+		return nil
+	}}
 }

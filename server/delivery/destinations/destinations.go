@@ -147,8 +147,6 @@ type Destinations struct {
 	workers      tasks.Workers[*worker]
 }
 
-const watchInterval = 500 * time.Millisecond
-
 // Register adds the feature to a server. Unless private addresses are allowed, it connects to public ones only.
 func Register(env *platform.Env, events feed.Store, allowPrivate bool) {
 	d := &Destinations{
@@ -156,10 +154,7 @@ func Register(env *platform.Env, events feed.Store, allowPrivate bool) {
 		destinations: docstore.Open(env.Documents, &spec), states: docstore.Open(env.Documents, &stateSpec),
 		failures: docstore.Open(env.Documents, &failuresSpec), members: docstore.Open(env.Documents, &membersSpec),
 	}
-	env.Tasks.OnLeader(tasks.Job{Name: "start destinations", Every: watchInterval, Stop: d.workers.StopAll, Run: func(ctx context.Context) error {
-		d.workers.Keep(ctx, d.destinations.AllStored, d.newWorker)
-		return nil
-	}})
+	env.Tasks.OnLeader(d.workers.Job("start destinations", d.destinations.AllStored, d.newWorker))
 	env.HTTP.AddMetrics(env.IfLeader(d.WriteMetrics))
 	// The leader sends to them, and knows how that goes.
 	env.HTTP.Add([]httpd.Route{

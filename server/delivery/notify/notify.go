@@ -164,7 +164,7 @@ func (c Channel) payload(m Message) (to string, body any) {
 		return c.URL, map[string]any{"text": "*" + escapeSlack(m.Title) + "*\n" + escapeSlack(text)}
 	case Discord:
 		return c.URL, map[string]any{
-			"content":          truncate("**"+m.Title+"**\n"+text, 2000),
+			"content":          Truncate("**"+m.Title+"**\n"+text, 2000),
 			"allowed_mentions": map[string]any{"parse": []string{}}, // event names may contain @everyone
 		}
 	case Teams:
@@ -187,7 +187,8 @@ func escapeSlack(text string) string {
 	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text)
 }
 
-func truncate(text string, limit int) string {
+// Truncate shortens a text to so many letters, the last of which is an ellipsis.
+func Truncate(text string, limit int) string {
 	letters := []rune(text)
 	if len(letters) <= limit {
 		return text
@@ -226,7 +227,7 @@ func pagerDutyEvent(key string, m Message) any {
 		return event
 	}
 	event["payload"] = map[string]any{
-		"summary":        truncate(m.Title+": "+m.Text, 1024),
+		"summary":        Truncate(m.Title+": "+m.Text, 1024),
 		"source":         "Spoor",
 		"severity":       "error",
 		"timestamp":      m.At.UTC().Format(time.RFC3339),

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/go-json-experiment/json"
 
@@ -104,18 +103,13 @@ type Topics struct {
 	workers tasks.Workers[*worker]
 }
 
-const watchInterval = 500 * time.Millisecond
-
 // Register adds the feature to a server. Unless private addresses are allowed, it connects to public ones only.
 func Register(env *platform.Env, in *intake.Intake, allowPrivate bool) {
 	t := &Topics{
 		Env: env, intake: in, dial: webhook.NewDialer(allowPrivate).DialContext,
 		topics: docstore.Open(env.Documents, &spec), states: docstore.Open(env.Documents, &stateSpec),
 	}
-	env.Tasks.OnLeader(tasks.Job{Name: "start reading topics", Every: watchInterval, Stop: t.workers.StopAll, Run: func(ctx context.Context) error {
-		t.workers.Keep(ctx, t.topics.AllStored, t.newWorker)
-		return nil
-	}})
+	env.Tasks.OnLeader(t.workers.Job("start reading topics", t.topics.AllStored, t.newWorker))
 	// The leader reads them.
 	env.HTTP.Add([]httpd.Route{
 		{Method: "GET", Path: "/api/topics", Name: "topics", Key: auth.Admin, Node: httpd.LeaderNode, JSON: t.List},
