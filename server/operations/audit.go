@@ -63,7 +63,7 @@ func readAuditFilter(args *fasthttp.Args, now time.Time) (f audit.Filter, err er
 	text := func(name string) string { return string(args.Peek(name)) }
 	f = audit.Filter{
 		Actor: text("actor"), Action: text("action"), Object: text("object"), User: text("user"), Address: text("address"),
-		Outcome: audit.Outcome(text("outcome")), Text: text("q"), Limit: defaultAuditPage,
+		Outcome: audit.Outcome(text("outcome")), Text: text("q"),
 	}
 	for _, time := range []struct {
 		name string
@@ -87,12 +87,8 @@ func readAuditFilter(args *fasthttp.Args, now time.Time) (f audit.Filter, err er
 		}
 	}
 	f.Ascending = args.Has("after")
-	if limit := text("limit"); limit != "" {
-		if f.Limit, err = strconv.Atoi(limit); err != nil || f.Limit < 1 || f.Limit > audit.MaxPage {
-			return f, api.Fail(fasthttp.StatusBadRequest, "bad_limit", "limit must be a number from 1 to %d", audit.MaxPage)
-		}
-	}
-	return f, nil
+	f.Limit, err = api.ReadCount("limit", text("limit"), defaultAuditPage, audit.MaxPage, "bad_limit")
+	return f, err
 }
 
 // readAuditTime reads a date, a time, or a duration before now such as 24h or 7d.

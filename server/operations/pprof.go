@@ -3,7 +3,6 @@ package operations
 import (
 	"net/http"
 	"runtime/pprof"
-	"strconv"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -37,12 +36,9 @@ func (a *API) getPprof(ctx *fasthttp.RequestCtx, to httpd.Target) (err error) {
 }
 
 func (a *API) profileCPU(ctx *fasthttp.RequestCtx) error {
-	seconds := defaultProfileSeconds
-	if text := ctx.QueryArgs().Peek("seconds"); len(text) > 0 {
-		var err error
-		if seconds, err = strconv.Atoi(string(text)); err != nil || seconds < 1 || seconds > maxProfileSeconds {
-			return api.Fail(http.StatusBadRequest, "bad_request", "seconds must be a number from 1 to %d", maxProfileSeconds)
-		}
+	seconds, err := api.ReadCount("seconds", string(ctx.QueryArgs().Peek("seconds")), defaultProfileSeconds, maxProfileSeconds, "bad_request")
+	if err != nil {
+		return err
 	}
 	if err := pprof.StartCPUProfile(ctx); err != nil {
 		return api.Fail(http.StatusTooManyRequests, "busy", "a CPU profile is being recorded already, by another request or for --cpu-profile")

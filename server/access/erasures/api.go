@@ -5,10 +5,12 @@
 package erasures
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -82,14 +84,20 @@ func (a *API) status(r *erasure.Record) Status {
 	return s
 }
 
+// prepare gives a request an ID if it has none, and checks it.
+func prepare(r *erasure.Request) error {
+	r.ID = cmp.Or(r.ID, NewID())
+	if err := r.Check(); err != nil {
+		return api.Fail(http.StatusBadRequest, "bad_erasure", "%v", reason(err))
+	}
+	return nil
+}
+
 // commit applies a request.
 func (a *API) commit(c *api.Request, r *erasure.Request) (any, error) {
 	r.At = c.Now.UnixMicro()
-	if r.ID == "" {
-		r.ID = NewID()
-	}
-	if err := r.Check(); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_erasure", "%v", reason(err))
+	if err := prepare(r); err != nil {
+		return nil, err
 	}
 	if r.Kind == erasure.Unlink {
 		if err := a.checkUnlink(c, r); err != nil {
@@ -100,15 +108,9 @@ func (a *API) commit(c *api.Request, r *erasure.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if rec.Index != index {
-		other, err := a.isOther(rec, r)
-		if err != nil {
-			return nil, err
-		}
-		if other {
-			return nil, api.Fail(http.StatusConflict, "id_taken",
-				"the id %q belongs to an earlier request; nothing was deleted. Use another id", r.ID)
-		}
+	if rec.Index != index && a.isOther(rec, r) {
+		return nil, api.Fail(http.StatusConflict, "id_taken",
+			"the id %q belongs to an earlier request; nothing was deleted. Use another id", r.ID)
 	}
 	c.Index = index
 	a.copies.eraseNow(c)
@@ -175,31 +177,21 @@ func (a *API) checkUnlink(c *api.Request, r *erasure.Request) error {
 
 // isOther reports whether a request differs from the one that was applied with its id. The record
 // does not contain the user, and a deleted user is unknown.
-func (a *API) isOther(rec *erasure.Record, r *erasure.Request) (bool, error) {
+func (a *API) isOther(rec *erasure.Record, r *erasure.Request) bool {
 	if rec.Kind != r.Kind || rec.Where != r.Where || rec.From != r.From || rec.To != r.To ||
 		!slices.Equal(rec.Events, r.Events) || !slices.Equal(rec.Fields, r.Fields) {
-		return true, nil
+		return true
 	}
 	if r.Kind != erasure.Person && r.Kind != erasure.Anonymise {
-		return false, nil
+		return false
 	}
-	view, err := a.env.Store.DB.View()
-	if err != nil {
-		return false, err
-	}
-	defer view.Release()
-	_, known := view.Identity.Find(r.User)
-	return known, nil
+	_, known := a.env.Store.DB.Identity().Find(r.User)
+	return known
 }
 
 // reason returns the message of a request error without its common prefix.
 func reason(err error) string {
-	text := err.Error()
-	if prefix := erasure.ErrRequest.Error() + ": "; errors.Is(err, erasure.ErrRequest) && len(text) > len(prefix) &&
-		text[:len(prefix)] == prefix {
-		return text[len(prefix):]
-	}
-	return text
+	return strings.TrimPrefix(err.Error(), erasure.ErrRequest.Error()+": ")
 }
 
 // DeleteUser deletes a user, or with ?events=only the events of a user. With ?dryRun=1 it only returns what would
@@ -241,11 +233,8 @@ func (a *API) Create(c *api.Request) (any, error) {
 
 // preview returns what a request would delete.
 func (a *API) preview(c *api.Request, r *erasure.Request) (any, error) {
-	if r.ID == "" {
-		r.ID = NewID()
-	}
-	if err := r.Check(); err != nil {
-		return nil, api.Fail(http.StatusBadRequest, "bad_erasure", "%v", reason(err))
+	if err := prepare(r); err != nil {
+		return nil, err
 	}
 	view, err := a.env.Store.DB.View()
 	if err != nil {

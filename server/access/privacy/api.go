@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -13,7 +13,6 @@ import (
 	"spoor/engine/query"
 	"spoor/server/analytics/persons"
 	"spoor/server/analytics/queries"
-	"spoor/server/core/api"
 	"spoor/server/core/httpd"
 )
 
@@ -38,11 +37,9 @@ func (a *API) getPersonCopy(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	if err != nil {
 		return err
 	}
-	full := &Copy{User: to.Value, Profile: profile, Consent: purposes, Events: func(ctx context.Context, yield func([]byte) error) error {
-		return a.eachEventOf(ctx, to.Value, yield)
-	}}
-	now := a.env.Now()
-	err = a.env.HTTP.Download(ctx, "application/zip", func(work context.Context, w io.Writer) error { return full.Write(work, w, now) })
+	about := fmt.Appendf(nil, aboutCopy, to.Value, a.env.Now().UTC().Format(time.RFC1123))
+	files := []copiedFile{{"README.txt", about}, {"profile.json", profile}, {"consent.json", purposes}}
+	err = a.env.HTTP.Download(ctx, "application/zip", func(work context.Context, w io.Writer) error { return a.writeCopy(work, w, to.Value, files) })
 	if err != nil {
 		return err
 	}
@@ -80,17 +77,4 @@ func (a *API) eachEventOf(ctx context.Context, user string, yield func(event []b
 func quotedString(text string) []byte {
 	quoted, _ := json.Marshal(text, jsontext.AllowInvalidUTF8(true)) // a string can be encoded
 	return quoted
-}
-
-// scanForPersonalData lists the properties that seem to have personal data.
-func (a *API) scanForPersonalData(*api.Request) (any, error) {
-	catalog, err := a.runner.Catalog("")
-	if err != nil {
-		return nil, err
-	}
-	fields := make([]Field, len(catalog.Fields))
-	for i, f := range catalog.Fields {
-		fields[i] = Field{Name: f.Field, Last: f.Field[strings.LastIndexByte(f.Field, '.')+1:], Share: f.Share, Values: f.Examples}
-	}
-	return map[string][]Finding{"findings": Scan(fields)}, nil
 }

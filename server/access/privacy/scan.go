@@ -2,7 +2,9 @@ package privacy
 
 import (
 	"fmt"
+	"strings"
 
+	"spoor/server/core/api"
 	"spoor/server/ingestion/governance/redact"
 )
 
@@ -13,33 +15,25 @@ type Finding struct {
 	Share float64 `json:"share"` // of the events that have the property
 }
 
-// Field is a property with some of its values.
-type Field struct {
-	Name   string
-	Last   string // the last part of its path
-	Share  float64
-	Values []any
-}
-
-// Scan looks for personal data in properties. It sees a sample of their values, so it can miss rare ones.
-func Scan(fields []Field) []Finding {
-	findings := []Finding{}
-	for _, f := range fields {
-		if class := classOf(&f); class != "" {
-			findings = append(findings, Finding{f.Name, class, f.Share})
+// scanForPersonalData lists the properties that seem to have personal data. It sees a sample of their values, so it can miss rare ones.
+func (a *API) scanForPersonalData(*api.Request) (any, error) {
+	catalog, err := a.runner.Catalog("")
+	var findings []Finding
+	for _, f := range catalog.Fields {
+		if class := classOf(f.Field, f.Examples); class != "" {
+			findings = append(findings, Finding{f.Field, class, f.Share})
 		}
 	}
-	return findings
+	return map[string][]Finding{"findings": findings}, err
 }
 
-func classOf(f *Field) string {
-	for _, value := range f.Values {
-		text := fmt.Sprint(value)
-		if found := redact.Scan(nil, []byte(text)); len(found) > 0 {
+func classOf(field string, values []any) string {
+	for _, value := range values {
+		if found := redact.Scan(nil, fmt.Append(nil, value)); len(found) > 0 {
 			return found[0].Class.String()
 		}
 	}
-	if redact.NameIsSensitive(f.Last) {
+	if redact.NameIsSensitive(field[strings.LastIndexByte(field, '.')+1:]) {
 		return "keys"
 	}
 	return ""

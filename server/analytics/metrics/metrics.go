@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -198,11 +197,9 @@ func (m *Metrics) Get(c *api.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	windows := defaultWindows
-	if text := c.Arg("windows"); text != "" {
-		if windows, err = strconv.Atoi(text); err != nil || windows < 1 || windows > MaxWindows {
-			return nil, api.Fail(http.StatusBadRequest, "bad_argument", "windows must be a number from 1 to %d", MaxWindows)
-		}
+	windows, err := api.ReadCount("windows", c.Arg("windows"), defaultWindows, MaxWindows, "bad_argument")
+	if err != nil {
+		return nil, err
 	}
 	if err := m.prepare(metric); err != nil {
 		return nil, err

@@ -12,6 +12,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/netip"
@@ -115,4 +116,13 @@ func DecodeOptional(body []byte, into any, code, expected string) error {
 		return nil
 	}
 	return Decode(body, into, code, expected)
+}
+
+// ReadCount reads a URL parameter that is a number from 1 to most, or missing. code is that of the error.
+func ReadCount(name, given string, missing, most int, code string) (int, error) {
+	n, err := strconv.Atoi(cmp.Or(given, strconv.Itoa(missing)))
+	if err != nil || n < 1 || n > most {
+		return 0, Fail(http.StatusBadRequest, code, "%s must be a number from 1 to %d", name, most)
+	}
+	return n, nil
 }

@@ -310,21 +310,8 @@ func (p *Pipeline) InferSchema(c *api.Request) (any, error) {
 	profile := &schema.Profile{Enums: c.Arg("enums") != "", Personal: func(path string, text []byte) bool {
 		return redact.NameIsSensitive(lastPart(path)) || len(redact.Scan(nil, text)) > 0
 	}}
-	d := event.NewDecoder(c.Limits)
-	d.Govern(profile)
 	spec := export.Spec{Events: []string{c.Name}, Limit: maxInferred, From: c.Arg("from"), To: c.Arg("to")}
-	err := p.exporter.Export(c.Reading, spec, func(line []byte) error {
-		if d.Full() {
-			d.Seal(0)
-		}
-		// its ids may have been deleted
-		if _, rej := d.Add(line, "", func() [16]byte { return [16]byte{} }); rej != nil &&
-			rej.Code != event.CodeMissingPerson {
-			return rej
-		}
-		return nil
-	})
-	if err != nil {
+	if _, err := p.governStored(c, spec, profile, func([]byte) error { return nil }); err != nil {
 		return nil, err
 	}
 	if profile.Events == 0 {

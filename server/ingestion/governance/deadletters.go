@@ -3,7 +3,6 @@ package governance
 import (
 	"context"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -87,12 +86,9 @@ func (p *Pipeline) ListDeadLetters(c *api.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	limit := listedDeadLetters
-	if text := c.Arg("limit"); text != "" {
-		if limit, err = strconv.Atoi(text); err != nil || limit < 1 || limit > maxListedDeadLetters {
-			return nil, api.Fail(http.StatusBadRequest, "bad_limit", "limit must be a number from 1 to %d",
-				maxListedDeadLetters)
-		}
+	limit, err := api.ReadCount("limit", c.Arg("limit"), listedDeadLetters, maxListedDeadLetters, "bad_limit")
+	if err != nil {
+		return nil, err
 	}
 	list, more, err := p.store.DB.DeadLetters().List(f, c.Arg("after"), limit, maxListBytes)
 	if err != nil {

@@ -2,6 +2,7 @@ package governance
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json"
@@ -133,11 +134,7 @@ func (p *Policy) check() error {
 		})
 	}
 	for _, c := range checks {
-		found := false
-		for _, v := range c.of {
-			found = found || v == c.value
-		}
-		if !found {
+		if !slices.Contains(c.of, c.value) {
 			return fmt.Errorf("invalid %s %.50q; use one of %q", c.name, c.value, c.of)
 		}
 	}

@@ -1,9 +1,6 @@
 package governance
 
 import (
-	"net/http"
-	"strconv"
-
 	"spoor/engine/person"
 	"spoor/segment/batch"
 	"spoor/server/core/api"
@@ -20,29 +17,18 @@ func (p *Pipeline) Duplicates(b *batch.Batch, duplicate []bool) {
 	}
 }
 
-// Quality reports on the quality of received events. Parameters: event, source, hours (24), and
-// points=1 for hourly values.
-func (p *Pipeline) Quality(c *api.Request) (report QualityReport, err error) {
-	f := QualityFilter{Event: c.Arg("event"), Source: c.Arg("source"), Hours: 24, Points: c.Arg("points") == "1"}
-	if text := c.Arg("hours"); text != "" {
-		if f.Hours, err = strconv.Atoi(text); err != nil || f.Hours < 1 || f.Hours > QualityHours {
-			return report, api.Fail(http.StatusBadRequest, "bad_hours", "hours must be a number from 1 to %d",
-				QualityHours)
-		}
-	}
-	return p.board.Report(f, c.Now), nil
-}
-
-// maxSharedUsers is how many shared userIds a response lists.
-const maxSharedUsers = 100
-
-// getQuality reports on the quality of events, and on userIds that many people seem to share.
+// getQuality reports on the quality of received events, and on userIds that many persons seem to share. Parameters: event, source,
+// hours (24), and points=1 for hourly values.
 func (p *Pipeline) getQuality(c *api.Request) (any, error) {
-	report, err := p.Quality(c)
+	hours, err := api.ReadCount("hours", c.Arg("hours"), 24, QualityHours, "bad_hours")
 	if err != nil {
 		return nil, err
 	}
+	report := p.board.Report(QualityFilter{Event: c.Arg("event"), Source: c.Arg("source"), Hours: hours, Points: c.Arg("points") == "1"}, c.Now)
 	shared := p.store.DB.SharedUsers()
 	report.SharedUsers = append([]person.SharedUser{}, shared[:min(len(shared), maxSharedUsers)]...)
 	return report, nil
 }
+
+// maxSharedUsers is how many shared userIds a response lists.
+const maxSharedUsers = 100

@@ -46,25 +46,13 @@ func (p *Pipeline) reviewSchema(c *api.Request, r *schema.Record) (*schemaReview
 		return nil, err
 	}
 	k := &checking{schema: s}
-	d := event.NewDecoder(c.Limits)
-	d.Govern(k)
+
 	out := &schemaReview{Days: reviewedDays}
 	persons := map[string]bool{}
 	reasons := map[string]*reviewReason{}
 	from := c.Now.UTC().AddDate(0, 0, -reviewedDays).Format(time.RFC3339)
 	spec := export.Spec{Events: []string{c.Name}, Limit: maxReviewed, From: from}
-	err = p.exporter.Export(c.Reading, spec, func(line []byte) error {
-		if d.Full() {
-			d.Seal(0)
-		}
-		out.Events++
-		_, rejected := d.Add(line, "", func() [16]byte { return [16]byte{} })
-		if rejected != nil && rejected.Code == event.CodeMissingPerson { // its ids were deleted
-			return nil
-		}
-		if rejected != nil {
-			return rejected
-		}
+	out.Events, err = p.governStored(c, spec, k, func(line []byte) error {
 		if len(k.checker.Violations) == 0 {
 			return nil
 		}
@@ -95,4 +83,25 @@ func (p *Pipeline) reviewSchema(c *api.Request, r *schema.Record) (*schemaReview
 	})
 	out.Reasons = out.Reasons[:min(len(out.Reasons), maxReasons)]
 	return out, err
+}
+
+// governStored shows stored events to a governor, calls then after each, and returns their number.
+func (p *Pipeline) governStored(c *api.Request, spec export.Spec, governor event.Governor, then func(line []byte) error) (events int, err error) {
+	d := event.NewDecoder(c.Limits)
+	d.Govern(governor)
+	err = p.exporter.Export(c.Reading, spec, func(line []byte) error {
+		if d.Full() {
+			d.Seal(0)
+		}
+		events++
+		_, rejected := d.Add(line, "", func() [16]byte { return [16]byte{} })
+		switch {
+		case rejected == nil:
+			return then(line)
+		case rejected.Code == event.CodeMissingPerson: // its ids were deleted
+			return nil
+		}
+		return rejected
+	})
+	return events, err
 }

@@ -1,7 +1,6 @@
 package governance
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -12,7 +11,6 @@ import (
 	"spoor/segment"
 	"spoor/segment/batch"
 	"spoor/server/ingestion/governance/enrich"
-
 	"spoor/server/ingestion/governance/redact"
 )
 
@@ -382,8 +380,12 @@ func (w *worker) mark(d *event.Draft, path string, list []string) {
 		d.RemoveAt(path)
 	}
 	before := len(w.text)
+	var listed []string
+	if before > 0 {
+		listed = strings.Split(string(w.text), ",")
+	}
 	for _, entry := range list {
-		if listed(w.text[:before], entry) {
+		if slices.Contains(listed, entry) {
 			continue // already listed
 		}
 		if len(w.text)+len(entry) > before+maxMarkBytes {
@@ -396,17 +398,6 @@ func (w *worker) mark(d *event.Draft, path string, list []string) {
 		w.text = append(w.text, entry...)
 	}
 	d.AddString(path, w.text)
-}
-
-// listed reports whether a comma-separated text contains an entry.
-func listed(text []byte, entry string) bool {
-	for len(text) > 0 {
-		var one []byte
-		if one, text, _ = bytes.Cut(text, []byte{','}); string(one) == entry {
-			return true
-		}
-	}
-	return false
 }
 
 // recent caches the rules of a path for the last events.

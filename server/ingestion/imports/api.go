@@ -62,7 +62,7 @@ func (a *API) putImportContent(ctx *fasthttp.RequestCtx, to httpd.Target) error 
 func (a *API) startImport(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	who := httpd.CallerOf(ctx)
 	sink := NewSink(a.env, a.intake, ingest.Sender{Key: who.ID(), Source: who.Source(), Allows: who.AllowedEvents()})
-	start := a.env.HTTP.ServeJSON(func(r *api.Request) (any, error) { return a.Start(r, sink) })
+	start := a.env.HTTP.ServeJSON(func(r *api.Request) (any, error) { return a.start(r.Name, r.Body, sink) })
 	return start(ctx, to)
 }
 

@@ -380,12 +380,7 @@ func openFile(fsys vfs.FS, path string, status Status, body []byte) (file io.Clo
 	source := importer.Source{Name: status.Name, Size: status.Size, In: io.NewSectionReader(content, 0, content.Size()), Conversion: conversion}
 	source.Partial = status.Received < status.Size
 	if sources, err = importer.Expand(source); err != nil {
-		if source.Partial {
-			err = errIncomplete
-		} else {
-			err = unreadable(err)
-		}
-		return nil, nil, errors.Join(err, content.Close())
+		return nil, nil, errors.Join(whyUnreadable(&source, err), content.Close())
 	}
 	return content, sources, nil
 }
@@ -394,8 +389,13 @@ func unreadable(err error) error {
 	return api.Fail(http.StatusUnprocessableEntity, "bad_file", "%v", err)
 }
 
-// errIncomplete is the response for formats that can only be read as a whole.
-var errIncomplete = api.Fail(http.StatusConflict, "incomplete_file", "files of this format can be read when they have arrived completely")
+// whyUnreadable is unreadable for formats that can only be read as a whole.
+func whyUnreadable(source *importer.Source, err error) error {
+	if source.Partial {
+		return api.Fail(http.StatusConflict, "incomplete_file", "files of this format can be read when they have arrived completely")
+	}
+	return unreadable(err)
+}
 
 // preview is what an import would do.
 type preview struct {
@@ -436,12 +436,7 @@ func previewOf(sources []importer.Source) (any, error) {
 	p := preview{Files: len(sources)}
 	var err error
 	if p.Inspection, err = importer.Inspect(source); err != nil {
-		if source.Partial {
-			err = errIncomplete
-		} else {
-			err = unreadable(err)
-		}
-		return nil, err
+		return nil, whyUnreadable(&source, err)
 	}
 	if source.Converter == nil {
 		switch {
@@ -493,5 +488,5 @@ func (a *API) Remove(r *api.Request) (any, error) {
 		}
 		a.remove(u)
 	}
-	return map[string]bool{"deleted": true}, nil
+	return api.Deleted, nil
 }

@@ -24,12 +24,7 @@ import (
 
 const rejectsEnding = ".rejects"
 
-// Start stores the events of a file with the settings in the body, in the background. An import that failed or was
-// canceled can be started again.
-func (a *API) Start(r *api.Request, to importer.Destination) (any, error) {
-	return a.start(r.Name, r.Body, to)
-}
-
+// start stores the events of a file with some settings, in the background. An import that failed or was canceled can be started again.
 func (a *API) start(id string, settings []byte, to importer.Destination) (any, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -57,7 +57,8 @@ func (i *Sink) Send(ctx context.Context, lines [][]byte) (importer.Stored, error
 // send stores lines, of which the first has the index from. A line that is not JSON fails all of them, so it
 // divides them until the line is alone.
 func (i *Sink) send(ctx context.Context, lines [][]byte, from int, sum *importer.Stored) error {
-	err := i.storeWithRetries(ctx, lines, from, sum)
+	body := append(bytes.Join(lines, []byte{'\n'}), '\n')
+	err := i.retry(ctx, func() error { return i.store(body, from, sum) })
 	var refused *event.Reject
 	isRefusal := errors.As(err, &refused) || errors.Is(err, api.ErrTooLarge) || errors.Is(err, ingest.ErrTooManyEvents)
 	switch {
@@ -75,12 +76,7 @@ func (i *Sink) send(ctx context.Context, lines [][]byte, from int, sum *importer
 	return i.send(ctx, lines[half:], from+half, sum)
 }
 
-// storeWithRetries repeats what may succeed later. All events have an eventId, so that is safe.
-func (i *Sink) storeWithRetries(ctx context.Context, lines [][]byte, from int, sum *importer.Stored) error {
-	body := append(bytes.Join(lines, []byte{'\n'}), '\n')
-	return i.retry(ctx, func() error { return i.store(body, from, sum) })
-}
-
+// retry repeats what may succeed later. All events have an eventId, so that is safe.
 func (i *Sink) retry(ctx context.Context, store func() error) error {
 	mayPass := func(err error) bool {
 		return api.IsBusy(err) || errors.Is(err, api.ErrUnknown) || errors.Is(err, api.ErrDiskFull)

@@ -215,7 +215,7 @@ func (a *API) Persons(c *api.Request) (any, error) {
 	}
 	answer := Answer{Rejected: []Rejected{}}
 	d := event.NewDecoder(event.DefaultLimits())
-	calls, bytes := []person.IdentifyCall{}, 0
+	calls, size := []person.IdentifyCall{}, 0
 	commit := func() error {
 		if len(calls) == 0 {
 			return nil
@@ -223,7 +223,7 @@ func (a *API) Persons(c *api.Request) (any, error) {
 		_, index, err := a.log.RestorePersons(c.Context, calls) // calls for deleted persons are ignored
 		c.Index = index
 		answer.Accepted += len(calls)
-		calls, bytes = calls[:0], 0
+		calls, size = calls[:0], 0
 		return err
 	}
 	for i, line := range lines {
@@ -232,13 +232,14 @@ func (a *API) Persons(c *api.Request) (any, error) {
 			answer.Rejected = append(answer.Rejected, Rejected{i, rej.Code, rej.Message})
 			continue
 		}
-		call := person.IdentifyCall{UserID: clone(said.UserID), AnonymousID: clone(said.AnonymousID), Time: longAgo}
+		// What the decoder returns is only valid until its next call.
+		call := person.IdentifyCall{UserID: bytes.Clone(said.UserID), AnonymousID: bytes.Clone(said.AnonymousID), Time: longAgo}
 		for _, l := range said.Traits {
-			l.Text = clone(l.Text)
+			l.Text = bytes.Clone(l.Text)
 			call.Traits = append(call.Traits, l)
 		}
 		calls = append(calls, call)
-		if bytes += len(line); len(calls) >= person.MaxIdentifyCalls || bytes >= sealBytes {
+		if size += len(line); len(calls) >= person.MaxIdentifyCalls || size >= sealBytes {
 			if err := commit(); err != nil {
 				return nil, err
 			}
@@ -249,6 +250,3 @@ func (a *API) Persons(c *api.Request) (any, error) {
 	}
 	return answer, nil
 }
-
-// clone copies data that is only valid until the decoder's next call.
-func clone(b []byte) []byte { return bytes.Clone(b) }
