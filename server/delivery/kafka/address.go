@@ -101,9 +101,9 @@ const (
 // Dial connects to a broker.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// options returns the options of a client. The password belongs to User.
-func (a *Address) options(password string, dial Dial) []kgo.Opt {
-	options := []kgo.Opt{kgo.SeedBrokers(a.Brokers...), kgo.ClientID("spoor")}
+// newClient returns a client with further options. The password belongs to User.
+func (a *Address) newClient(password string, dial Dial, options ...kgo.Opt) (*kgo.Client, error) {
+	options = append(options, kgo.SeedBrokers(a.Brokers...), kgo.ClientID("spoor"))
 	if a.TLS {
 		plainDial := dial
 		dial = func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -130,5 +130,9 @@ func (a *Address) options(password string, dial Dial) []kgo.Opt {
 	default:
 		options = append(options, kgo.SASL(scram.Auth{User: a.User, Pass: password}.AsSha512Mechanism()))
 	}
-	return options
+	client, err := kgo.NewClient(options...)
+	if err != nil {
+		return nil, fmt.Errorf("use the address of Kafka: %w", err)
+	}
+	return client, nil
 }

@@ -41,15 +41,14 @@ const (
 
 // NewProducer returns a producer after it has reached the topic.
 func NewProducer(ctx context.Context, to *Address, o ProducerOptions) (*Producer, error) {
-	options := append(to.options(o.Password, o.Dial),
+	client, err := to.newClient(o.Password, o.Dial,
 		kgo.DefaultProduceTopic(to.Topic), kgo.AllowAutoTopicCreation(),
 		kgo.ProducerBatchCompression(kgo.Lz4Compression(), kgo.NoCompression()), kgo.ProducerBatchMaxBytes(maxBatchBytes),
 		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(maxProducerRecords),
 		kgo.DisableClientMetrics(), // Close would wait for them
 	)
-	client, err := kgo.NewClient(options...)
 	if err != nil {
-		return nil, fmt.Errorf("use the address of Kafka: %w", err)
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
@@ -104,15 +103,10 @@ func (b *Batch) Add(key, value []byte) {
 	b.records = append(b.records, kgo.Record{Key: key, Value: value})
 }
 
-// Len returns the number of records.
-func (b *Batch) Len() int { return len(b.records) }
-
 // Write returns when all replicas that are in sync have the records. Nothing uses their texts afterwards. After an error, the producer must be closed.
 func (p *Producer) Write(ctx context.Context, b *Batch) error {
-	w := writing{left: len(b.records), done: make(chan struct{})}
-	if w.left == 0 {
-		return nil
-	}
+	var written kgo.FirstErrPromise
+
 	// The client repeats requests for as long as it is open, so closing it is the only way to give up in time.
 	patience := time.AfterFunc(p.timeout, p.Close)
 	defer patience.Stop()
@@ -121,33 +115,14 @@ func (p *Producer) Write(ctx context.Context, b *Batch) error {
 		r := &b.records[i]
 		r.Headers = p.headers
 		r.Timestamp = now
-		p.client.Produce(ctx, r, w.finish)
+		p.client.Produce(ctx, r, written.Promise())
 	}
-	<-w.done
-	if errors.Is(w.err, kgo.ErrClientClosed) {
+	err := written.Err()
+	if errors.Is(err, kgo.ErrClientClosed) {
 		return fmt.Errorf("no confirmation from Kafka within %s", p.timeout)
 	}
-	if w.err != nil {
-		return explain("write to the topic", w.err)
+	if err != nil {
+		return explain("write to the topic", err)
 	}
 	return nil
-}
-
-// writing counts the records of a batch that Kafka has not confirmed.
-type writing struct {
-	mu   sync.Mutex
-	left int
-	err  error // the first one
-	done chan struct{}
-}
-
-func (w *writing) finish(_ *kgo.Record, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.err == nil {
-		w.err = err
-	}
-	if w.left--; w.left == 0 {
-		close(w.done)
-	}
 }

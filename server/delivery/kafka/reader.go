@@ -49,9 +49,9 @@ type Reader struct {
 
 // FindOffsets returns the offsets of all partitions of a topic: of their first records, or after their last ones.
 func FindOffsets(ctx context.Context, from *Address, password string, dial Dial, first bool) (Offsets, error) {
-	client, err := kgo.NewClient(from.options(password, dial)...)
+	client, err := from.newClient(password, dial)
 	if err != nil {
-		return nil, fmt.Errorf("use the address of Kafka: %w", err)
+		return nil, err
 	}
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -86,13 +86,12 @@ func NewReader(from *Address, password string, dial Dial, offsets Offsets) (*Rea
 	for partition, offset := range offsets {
 		starts[partition] = kgo.NewOffset().At(offset)
 	}
-	options := append(from.options(password, dial),
+	client, err := from.newClient(password, dial,
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{from.Topic: starts}),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMaxBytes(maxFetchBytes), kgo.FetchMaxPartitionBytes(maxFetchBytes/4), kgo.MaxConcurrentFetches(2))
-	client, err := kgo.NewClient(options...)
 	if err != nil {
-		return nil, fmt.Errorf("use the address of Kafka: %w", err)
+		return nil, err
 	}
 	return &Reader{client: client, topic: from.Topic}, nil
 }

@@ -56,9 +56,9 @@ func (e *TooLargeError) Error() string {
 
 // batchLimit returns how large a batch for a topic may be.
 func batchLimit(ctx context.Context, to *Address, password string, dial Dial) (int, error) {
-	client, err := kgo.NewClient(to.options(password, dial)...)
+	client, err := to.newClient(password, dial)
 	if err != nil {
-		return 0, fmt.Errorf("use the address of Kafka: %w", err)
+		return 0, err
 	}
 	defer client.Close()
 	if err := client.Ping(ctx); err != nil {
@@ -80,13 +80,13 @@ func NewWriter(ctx context.Context, to *Address, password, id string, dial Dial)
 		return nil, err
 	}
 	w := &Writer{to: to, password: password, dial: dial, maxBytes: limit}
-	options := append(to.options(password, dial),
+	w.client, err = to.newClient(password, dial,
 		kgo.DefaultProduceTopic(to.Topic), kgo.TransactionalID(id), kgo.TransactionTimeout(time.Minute),
 		kgo.ProducerBatchCompression(kgo.SnappyCompression(), kgo.NoCompression()), kgo.RecordDeliveryTimeout(writeTimeout),
 		kgo.ProducerLinger(0), kgo.AllowAutoTopicCreation(), kgo.MaxBufferedRecords(maxPageRecords), kgo.ProducerBatchMaxBytes(int32(limit)),
 	)
-	if w.client, err = kgo.NewClient(options...); err != nil {
-		return nil, fmt.Errorf("use the address of Kafka: %w", err)
+	if err != nil {
+		return nil, err
 	}
 	if _, _, err := w.client.ProducerID(ctx); err != nil { // ends what an earlier writer has begun
 		w.client.Close()
@@ -188,10 +188,9 @@ func (w *Writer) Positions(ctx context.Context) (positions []string, err error) 
 
 // lastPosition returns the position in the last committed record of a part of a partition, or "".
 func (w *Writer) lastPosition(ctx context.Context, partition int32, from, end int64) (position string, err error) {
-	options := append(w.to.options(w.password, w.dial),
+	client, err := w.to.newClient(w.password, w.dial,
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{w.to.Topic: {partition: kgo.NewOffset().At(from)}}),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
-	client, err := kgo.NewClient(options...)
 	if err != nil {
 		return "", err
 	}
