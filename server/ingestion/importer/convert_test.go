@@ -15,10 +15,10 @@ import (
 )
 
 // lines returns the events of a text, which has no bad records.
-func lines(t *testing.T, format importer.Format, c importer.Converter, text string) []string {
+func lines(t *testing.T, format importer.Format, m *importer.Mapping, text string) []string {
 	t.Helper()
-	conversion := importer.Conversion{Format: format, Converter: c}
-	if m, ok := c.(*importer.Mapping); ok {
+	conversion := importer.Conversion{Format: format}
+	if m != nil {
 		conversion = m.Conversion(format)
 	}
 	events, bad := importer.Events(t, importer.Source{In: strings.NewReader(text), Conversion: conversion})
@@ -179,7 +179,7 @@ func FuzzAppendGivesJSONOrAnError(f *testing.F) {
 					require.True(t, json.Valid(line), "%s", line)
 				}
 			}
-			events, _ := importer.Events(t, importer.Source{In: strings.NewReader(table), Conversion: importer.Conversion{Format: importer.CSV, Converter: m}})
+			events, _ := importer.Events(t, importer.Source{In: strings.NewReader(table), Conversion: importer.Conversion{Format: importer.CSV, Mapping: m}})
 			for _, event := range events {
 				require.True(t, json.Valid([]byte(event)), "%s", event)
 			}

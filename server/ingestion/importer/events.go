@@ -14,7 +14,7 @@ import (
 // eventReader reads the events of a source.
 type eventReader struct {
 	recordReader
-	converter Converter
+	mapping   *Mapping
 	names     namer
 	notes     *notes
 	converted []byte
@@ -30,7 +30,7 @@ func openEvents(s Source, read *atomic.Int64) (*eventReader, error) {
 		return nil, fmt.Errorf("read %s: %w", s.Name, err)
 	}
 	r.recordReader = records
-	r.converter = s.Converter
+	r.mapping = s.Mapping
 	r.names.encoder = encoderOf(s.CSV.Encoding)
 	if head := records.header(); head != nil {
 		r.names.begin(head)
@@ -42,7 +42,7 @@ func openEvents(s Source, read *atomic.Int64) (*eventReader, error) {
 func itemsOf(lines []byte) iter.Seq[[]byte] { return bytes.SplitSeq(lines, []byte("\n")) }
 
 // nextEvent returns the next record and its event, after its identify calls on one line each. The event has
-// no eventId yet, and is empty if the converter skips the record. Errors are those of recordReader.next.
+// no eventId yet, and is empty if the mapping skips the record. Errors are those of recordReader.next.
 func (r *eventReader) nextEvent() (line []byte, from record, err error) {
 	if r.stopped != nil {
 		if err := r.stopped(); err != nil {
@@ -55,7 +55,7 @@ func (r *eventReader) nextEvent() (line []byte, from record, err error) {
 	}
 	r.last = from.number
 	r.names.begin(from.text)
-	if r.converter == nil { // the server repairs other encodings
+	if r.mapping == nil { // the server repairs other encodings
 		if bytes.HasPrefix(from.json, []byte{'['}) { // it would read the list as a batch
 			return nil, from, &recordError{
 				number: from.number, code: event.CodeNotObject, text: from.text,
@@ -68,7 +68,7 @@ func (r *eventReader) nextEvent() (line []byte, from record, err error) {
 	if changed {
 		r.notes.decoded(from.number)
 	}
-	converted, skipped, err := r.converter.Append(r.converted[:0], text)
+	converted, skipped, err := r.mapping.Append(r.converted[:0], text)
 	if err != nil {
 		bad := &recordError{code: codeInvalidValue, message: err.Error()}
 		_ = errors.As(err, &bad) // with a better code

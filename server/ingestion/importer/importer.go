@@ -162,7 +162,9 @@ func (m *Import) Run(ctx context.Context, sources []Source) (Summary, error) {
 	}
 	close(full)
 	senders.Wait()
-	m.warnings = append(m.warnings, converterWarnings(sources)...)
+	if len(sources) > 0 && sources[0].Mapping != nil { // all sources share it
+		m.warnings = append(m.warnings, sources[0].Mapping.Warnings()...)
+	}
 	for i, s := range sources {
 		if first, ok := m.namedBy[i]; ok && m.rejects.first[i] == first {
 			m.warnings = append(m.warnings, s.Name+": the first record was rejected. The generated eventIds depend on it, "+

@@ -262,11 +262,11 @@ func TestABadRecordEndsNothing(t *testing.T) {
 		"lines":         {Conversion{}, good("a") + "\n{\"eventId\":\n" + good("b") + "\nnonsense\n" + good("c"), []string{"f:2 no_person", "f:4 no_person"}},
 		"array":         {Conversion{}, "[" + good("a") + ",{nonsense}," + good("b") + "," + good("c") + "]", []string{"f, record 2 no_person"}},
 		"array, quote":  {Conversion{}, "[" + good("a") + ",\n{\"x\":\"open},\n" + good("b") + ",\n" + good("c") + "]", []string{"f, record 2 invalid_json"}},
-		"mapped lines":  {Conversion{Converter: mapping()}, good("a") + "\nnonsense\n" + good("b") + "\n" + `{"eventId":"x","userId":"u","at":"yesterday"}` + "\n" + `{"eventId":"x","userId":"u","p":"{"}` + "\n" + good("c"), []string{"f:2 invalid_value", "f:4 invalid_value", "f:5 invalid_value"}},
-		"csv":           {Conversion{Format: CSV, Converter: mapping()}, "eventId,userId,at\na,u,\nx,u\nb,u,\ny,u,yesterday\nc,u,\n", []string{"f:3 invalid_csv", "f:5 invalid_value"}},
-		"csv, quote":    {Conversion{Format: CSV, Converter: mapping()}, "eventId,userId,at\na,u,\nx,\"u,\nb,u,\nc,u,\n", []string{"f:3 invalid_csv"}},
-		"csv, quotes":   {Conversion{Format: CSV, Converter: mapping()}, "eventId,userId,at\n\"a\",u,\nx,\"u,\n\"b\",\"u\",\n\"c\",u,\n", []string{"f:3 invalid_csv"}},
-		"csv, too long": {Conversion{Format: CSV, Converter: mapping()}, "eventId,userId,at\na,u,\nx," + strings.Repeat("u", 2*MaxLineBytes) + ",\nb,u,\nc,u,", []string{"f:3 line_too_long"}},
+		"mapped lines":  {Conversion{Mapping: mapping()}, good("a") + "\nnonsense\n" + good("b") + "\n" + `{"eventId":"x","userId":"u","at":"yesterday"}` + "\n" + `{"eventId":"x","userId":"u","p":"{"}` + "\n" + good("c"), []string{"f:2 invalid_value", "f:4 invalid_value", "f:5 invalid_value"}},
+		"csv":           {Conversion{Format: CSV, Mapping: mapping()}, "eventId,userId,at\na,u,\nx,u\nb,u,\ny,u,yesterday\nc,u,\n", []string{"f:3 invalid_csv", "f:5 invalid_value"}},
+		"csv, quote":    {Conversion{Format: CSV, Mapping: mapping()}, "eventId,userId,at\na,u,\nx,\"u,\nb,u,\nc,u,\n", []string{"f:3 invalid_csv"}},
+		"csv, quotes":   {Conversion{Format: CSV, Mapping: mapping()}, "eventId,userId,at\n\"a\",u,\nx,\"u,\n\"b\",\"u\",\n\"c\",u,\n", []string{"f:3 invalid_csv"}},
+		"csv, too long": {Conversion{Format: CSV, Mapping: mapping()}, "eventId,userId,at\na,u,\nx," + strings.Repeat("u", 2*MaxLineBytes) + ",\nb,u,\nc,u,", []string{"f:3 line_too_long"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, client := serve(t)
@@ -304,7 +304,7 @@ func TestIdsDoNotDependOnTheMapping(t *testing.T) {
 			m, err := ReadMapping([]byte(text))
 			require.NoError(t, err)
 			sum, err := New(client, Config{}).Run(t.Context(),
-				[]Source{{Name: "f", In: strings.NewReader(c.in), Conversion: Conversion{Format: c.format, Converter: m}}})
+				[]Source{{Name: "f", In: strings.NewReader(c.in), Conversion: Conversion{Format: c.format, Mapping: m}}})
 			require.NoError(t, err)
 			require.EqualValues(t, []int{2, 1, 0}[i], sum.Accepted)
 			require.EqualValues(t, []int{1, 0, 0}[i], sum.Skipped)
@@ -448,7 +448,7 @@ func TestRecordsOfOtherProductsAreRejectedWithTheirReason(t *testing.T) {
 		`{"a": `: "malformed_json", `{"event":"x","distinct_id":""}`: "missing_person", `[1]`: "not_an_object",
 	} {
 		sum, err := New(c, Config{KeepRejects: 9}).Run(t.Context(), []Source{{
-			In: strings.NewReader(text + "\n"), Conversion: Conversion{Format: NDJSON, Converter: Known["posthog"]},
+			In: strings.NewReader(text + "\n"), Conversion: Conversion{Format: NDJSON, Mapping: Known["posthog"]},
 		}})
 		require.NoError(t, err)
 		require.Len(t, sum.Rejects, 1)

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"spoor/segment/batch"
+
 	"github.com/go-json-experiment/json/jsontext"
 
 	"spoor/engine/value"
@@ -52,17 +54,10 @@ const (
 	maxExampleBytes  = 60
 )
 
-// unconvertedRecords is a Converter for reading the records only.
-type unconvertedRecords struct{}
-
-func (unconvertedRecords) Append(dst, record []byte) ([]byte, bool, error) {
-	return append(dst, record...), false, nil
-}
-
 // Inspect reads the first records of a source. The next reader of the source starts again.
 func Inspect(s Source) (*Inspection, error) {
-	if s.Converter == nil {
-		s.Converter = unconvertedRecords{}
+	if s.Mapping == nil {
+		s.Mapping = &Mapping{} // so that the columns need not be those of events
 	}
 	notes := &notes{}
 	records, err := openRecords(&s, &atomic.Int64{}, notes)
@@ -105,10 +100,10 @@ func Inspect(s Source) (*Inspection, error) {
 	return in, s.rewind()
 }
 
-// Recognize sets the converter of an export of a known product, unless a format or a converter is set.
+// Recognize sets the mapping of an export of a known product, unless a format or a mapping is set.
 // It needs a file that can be read again.
 func (s *Source) Recognize() error {
-	if s.Converter != nil || s.Format != "" || !s.canRewind() {
+	if s.Mapping != nil || s.Format != "" || !s.canRewind() {
 		return nil
 	}
 	in, err := Inspect(*s)
@@ -118,7 +113,7 @@ func (s *Source) Recognize() error {
 	if err != nil {
 		return nil //nolint:nilerr // reading the source reports it, with what was stored before
 	}
-	s.Converter = converterOf(in.Product)
+	s.Mapping = Known[in.Product]
 	return nil
 }
 
@@ -190,15 +185,10 @@ type fieldCollector struct {
 	byPath map[string]*fieldSample
 }
 
-// escapeKey returns a name as a path, see Paths.
-func escapeKey(name string) string {
-	return strings.NewReplacer(`\`, `\\`, ".", `\.`).Replace(name)
-}
-
 func (c *fieldCollector) add(prefix string, record compat.Object, depth int) {
 	for i := range record {
 		member := &record[i]
-		name := escapeKey(string(member.Name))
+		name := batch.JoinPath("", string(member.Name))
 		sample := c.byPath[prefix+name]
 		if sample == nil {
 			if len(c.order) == maxFields {

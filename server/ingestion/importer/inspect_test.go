@@ -42,7 +42,7 @@ func TestExportsAreRecognizedByTheirFields(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, product, in.Product, record)
 		require.NoError(t, s.Recognize())
-		require.Equal(t, product != "" && product != OwnEvents, s.Converter != nil, product)
+		require.Equal(t, product != "" && product != OwnEvents, s.Mapping != nil, product)
 	}
 	s := file(t, "ga4.json", ga4)
 	require.NoError(t, s.Recognize())

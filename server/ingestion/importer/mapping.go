@@ -172,29 +172,9 @@ func (f fields) at(path string) jsontext.Value {
 	return f[keys[len(keys)-1]]
 }
 
-// set replaces the value at a path that exists.
-func (f fields) set(keys []string, v jsontext.Value) error {
-	if len(keys) > 1 {
-		inner := f.object(keys[0])
-		if err := inner.set(keys[1:], v); err != nil {
-			return err
-		}
-		object, err := json.Marshal(inner, json.Deterministic(true))
-		if err != nil {
-			return err
-		}
-		v = object
-	}
-	f[keys[0]] = v
-	return nil
-}
-
-// setNested sets the value at a path, and creates the objects on the way.
-func (f fields) setNested(keys []string, v jsontext.Value) error {
+// set sets the value at a path, and creates the objects on the way.
+func (f fields) set(keys []string, v jsontext.Value) (err error) {
 	if len(keys) == 1 {
-		if list := parseJSON(stringOf(v)); list.Kind() == '[' {
-			v = list
-		}
 		f[keys[0]] = v
 		return nil
 	}
@@ -202,11 +182,10 @@ func (f fields) setNested(keys []string, v jsontext.Value) error {
 	if inner == nil {
 		inner = fields{}
 	}
-	if err := inner.setNested(keys[1:], v); err != nil {
+	if err := inner.set(keys[1:], v); err != nil {
 		return err
 	}
-	object, err := json.Marshal(inner, json.Deterministic(true))
-	f[keys[0]] = object
+	f[keys[0]], err = json.Marshal(inner, json.Deterministic(true))
 	return err
 }
 
@@ -258,7 +237,9 @@ func (m *Mapping) force(f fields) error {
 	return nil
 }
 
-// Append implements Converter.
+// Append appends the event of a record, which is a JSON object, to dst, on one line. Identify calls of
+// the record come before it, on lines of their own. skipped reports that there is nothing to store.
+// An event without an eventId gets one derived from the record.
 func (m *Mapping) Append(dst, object []byte) (out []byte, skipped bool, err error) {
 	if m.read != nil {
 		return m.appendItems(dst, object)
@@ -271,10 +252,8 @@ func (m *Mapping) Append(dst, object []byte) (out []byte, skipped bool, err erro
 		return dst, false, err
 	}
 	for path, values := range m.Skip {
-		for _, v := range values {
-			if m.text(r, Paths{path}) == v {
-				return dst, true, nil
-			}
+		if slices.Contains(values, m.text(r, Paths{path})) {
+			return dst, true, nil
 		}
 	}
 	user, anon := m.text(r, m.UserID), m.text(r, m.AnonymousID)
@@ -360,7 +339,10 @@ func (m *Mapping) object(r fields, o Object) (jsontext.Value, error) {
 			continue
 		}
 		if m.nested {
-			if err := out.setNested(batch.SplitPath(name), v); err != nil {
+			if list := parseJSON(stringOf(v)); list.Kind() == '[' {
+				v = list
+			}
+			if err := out.set(batch.SplitPath(name), v); err != nil {
 				return nil, err
 			}
 			continue

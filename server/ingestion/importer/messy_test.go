@@ -97,7 +97,7 @@ func TestJSONAsTextIsRead(t *testing.T) {
 	for _, text := range []string{`"{'user':'u'}"`, `"x"`, `[1]`, `7`, `"{\"a\":nothing}"`} {
 		_, bad := importer.Events(t, importer.Source{
 			In:         strings.NewReader(`{"event":"e","user":"u","ctx":` + text + `}`),
-			Conversion: importer.Conversion{Converter: mapping(t, `{eventName: event, userId: user, context: ctx}`)},
+			Conversion: importer.Conversion{Mapping: mapping(t, `{eventName: event, userId: user, context: ctx}`)},
 		})
 		require.Len(t, bad, 1)
 		require.Contains(t, bad[0], `1: field "ctx" is not a JSON object: `)
@@ -203,7 +203,7 @@ func TestTimesHaveTheZoneThatTheyName(t *testing.T) {
 		m := mapping(t, "{eventName: event, userId: user, timestamp: at, "+c.settings+"}")
 		events, bad := importer.Events(t, importer.Source{
 			In:         strings.NewReader(`{"event":"e","user":"u","at":"` + c.text + `"}`),
-			Conversion: importer.Conversion{Converter: m},
+			Conversion: importer.Conversion{Mapping: m},
 		})
 		if message, invalid := strings.CutPrefix(c.want, "!"); invalid {
 			require.Len(t, bad, 1, "%v %v", c, events)

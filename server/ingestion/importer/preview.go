@@ -61,7 +61,7 @@ func NewPreview(s Source, keepRejects int) (*Preview, error) {
 		Warnings: []string{}, Unit: events.unit(),
 	}
 	unused := map[string]bool{}
-	mapping, _ := s.Converter.(*Mapping)
+	mapping := s.Mapping
 	isLastRejected := false
 	rejectedLine := int64(0)
 	for p.Records < previewRecords {
@@ -118,9 +118,11 @@ func NewPreview(s Source, keepRejects int) (*Preview, error) {
 	p.Unused = slices.AppendSeq(p.Unused, maps.Keys(unused))
 	slices.Sort(p.Unused)
 	p.Warnings = append(p.Warnings, notes.warnings()...)
-	p.Warnings = append(p.Warnings, converterWarnings([]Source{s})...)
-	if mapping != nil && mapping.times.Zoneless != "" {
-		p.Timezone = mapping.times.Zone().String()
+	if mapping != nil {
+		p.Warnings = append(p.Warnings, mapping.Warnings()...)
+		if mapping.times.Zoneless != "" {
+			p.Timezone = mapping.times.Zone().String()
+		}
 	}
 	return p, nil
 }

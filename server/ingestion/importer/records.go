@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"spoor/segment/batch"
+
 	"spoor/server/archive/parquet"
 )
 
@@ -64,45 +66,46 @@ func tooLong(number int64) *recordError {
 	}
 }
 
-// openRecords starts reading a source. It sets the converter of CSV with the columns of Spoor's own exports.
-func openRecords(s *Source, read *atomic.Int64, notes *notes) (recordReader, error) {
-	if f, ok := s.In.(parquet.File); ok && (s.Format == Parquet || s.Format == "" && isParquet(f)) {
+// openRecords starts reading a source. It sets the mapping of CSV with the columns of Spoor's own exports.
+func openRecords(s *Source, read *atomic.Int64, notes *notes) (_ recordReader, err error) {
+	if f, ok := s.In.(parquet.File); ok && (s.Format == Parquet || s.Format == "" && hasMagic(f, parquetMagic)) {
 		notes.format = Parquet
-		if s.Converter == nil {
+		if s.Mapping == nil {
 			r := newParquetReader(f, "Z")
 			r.ownColumns = true
 			return r, nil
 		}
 		return newParquetReader(f, ""), nil // the mapping knows the zone
 	}
-	plain, closePlain, err := decompress(*s, read)
+	plain, closePlain, err := openPlain(*s, read)
 	if err != nil {
 		return nil, err
 	}
+	defer func() {
+		if err != nil {
+			closePlain()
+		}
+	}()
 	text, encodingName, err := decodeText(plain, s.CSV.Encoding)
 	if err != nil {
-		closePlain()
 		return nil, err
 	}
 	notes.encoding = encodingName
 	if head := buffered(text); isBinary(head) && !bytes.HasPrefix(head, []byte(parquetMagic)) {
-		closePlain()
 		return nil, errors.New("this is no text; import JSON, CSV or Parquet, plain or compressed with gzip, zstd or ZIP")
 	}
 	if notes.format = s.Format; s.Format == "" {
 		notes.format = detectFormat(buffered(text))
 	}
 	if notes.format == Parquet {
-		closePlain()
 		return nil, errors.New("a Parquet file cannot be read from standard input, or compressed; name the file")
 	}
 	if notes.format == CSV {
 		r, err := newCSVReader(text, s.CSV, notes)
-		if err == nil && s.Converter == nil {
-			s.Converter, err = ownColumns(r)
+		if err == nil && s.Mapping == nil {
+			s.Mapping, err = ownColumns(r)
 		}
 		if err != nil {
-			closePlain()
 			return nil, err
 		}
 		r.closeText = closePlain
@@ -115,7 +118,7 @@ func openRecords(s *Source, read *atomic.Int64, notes *notes) (recordReader, err
 }
 
 // ownColumns returns the mapping of files that "spoor export --format csv" wrote.
-func ownColumns(r *csvReader) (Converter, error) {
+func ownColumns(r *csvReader) (*Mapping, error) {
 	if !slices.ContainsFunc(r.columns, func(c *column) bool { return c.name == "eventName" }) {
 		return nil, errors.New("this looks like CSV; say what its columns mean with --mapping FILE")
 	}
@@ -131,7 +134,7 @@ func ownColumns(r *csvReader) (Converter, error) {
 				if object.Fields == nil {
 					*object = Object{Fields: map[string]string{}}
 				}
-				object.Fields[name] = escapeKey(c.name)
+				object.Fields[name] = batch.JoinPath("", c.name)
 			}
 		}
 	}
@@ -140,10 +143,11 @@ func ownColumns(r *csvReader) (Converter, error) {
 
 const parquetMagic = "PAR1"
 
-func isParquet(f io.ReaderAt) bool {
-	var magic [len(parquetMagic)]byte
-	_, err := f.ReadAt(magic[:], 0)
-	return err == nil && string(magic[:]) == parquetMagic
+// hasMagic reports whether a file begins with the bytes of a format.
+func hasMagic(f io.ReaderAt, magic string) bool {
+	head := make([]byte, len(magic))
+	_, err := f.ReadAt(head, 0)
+	return err == nil && string(head) == magic
 }
 
 // detectFormat returns the format of text. It is CSV if its first lines are no objects and the first one has

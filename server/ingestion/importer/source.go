@@ -2,7 +2,6 @@ package importer
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,8 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"spoor/server/core/httpd/decompress"
 )
 
 // Source is a file of records. The compression (none, gzip or zstd), the encoding of text and its line
@@ -61,26 +62,22 @@ const (
 	MaxLineBytes = 8 << 20
 )
 
-var (
-	gzipMagic = []byte{0x1f, 0x8b}
-	zstdMagic = []byte{0x28, 0xb5, 0x2f, 0xfd}
-)
-
-// decompress returns the content of a source. It counts the bytes read from In.
-func decompress(s Source, read *atomic.Int64) (plain *bufio.Reader, closePlain func(), err error) {
+// openPlain returns the decompressed content of a source. It counts the bytes read from In.
+func openPlain(s Source, read *atomic.Int64) (plain *bufio.Reader, closePlain func(), err error) {
 	raw := bufio.NewReaderSize(&counter{s.In, read, s.Stopped}, readBytes)
-	magic, err := raw.Peek(len(zstdMagic))
+	const magicBytes = 4
+	magic, err := raw.Peek(magicBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, nil, err
 	}
-	switch {
-	case bytes.HasPrefix(magic, gzipMagic):
+	switch decompress.DetectEncoding(magic) {
+	case decompress.Gzip:
 		d, err := gzip.NewReader(raw)
 		if err != nil {
 			return nil, nil, fmt.Errorf("decompress gzip: %w", err)
 		}
 		return bufio.NewReaderSize(&counter{d, &atomic.Int64{}, s.Stopped}, readBytes), func() {}, nil
-	case bytes.HasPrefix(magic, zstdMagic):
+	case decompress.Zstd:
 		d, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1))
 		if err != nil {
 			return nil, nil, fmt.Errorf("decompress zstd: %w", err)

@@ -17,12 +17,8 @@ const zipMagic = "PK\x03\x04"
 // Expand returns the files in a ZIP file as sources with the same conversion, and any other source as it is.
 func Expand(s Source) ([]Source, error) {
 	f, ok := s.In.(parquet.File)
-	if !ok {
+	if !ok || !hasMagic(f, zipMagic) {
 		return []Source{s}, nil
-	}
-	var magic [len(zipMagic)]byte
-	if _, err := f.ReadAt(magic[:], 0); err != nil || string(magic[:]) != zipMagic {
-		return []Source{s}, nil //nolint:nilerr // a short file is no ZIP file
 	}
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {

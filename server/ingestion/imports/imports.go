@@ -438,7 +438,7 @@ func previewOf(sources []importer.Source) (any, error) {
 	if p.Inspection, err = importer.Inspect(source); err != nil {
 		return nil, whyUnreadable(&source, err)
 	}
-	if source.Converter == nil {
+	if source.Mapping == nil {
 		switch {
 		case p.Mapping != nil:
 			guess, err := json.Marshal(p.Mapping)

@@ -70,7 +70,7 @@ type Topic struct {
 	Paused    bool `json:"paused,omitzero"`
 }
 
-func (t *Topic) converter() (importer.Converter, error) {
+func (t *Topic) readMapping() (*importer.Mapping, error) {
 	var mapping []byte
 	if t.Mapping != "" {
 		mapping = []byte(t.Mapping)
@@ -79,7 +79,7 @@ func (t *Topic) converter() (importer.Converter, error) {
 	if err == nil && conversion.Format != "" {
 		err = fmt.Errorf("messages are JSON; %s is a format of files", conversion.Format)
 	}
-	return conversion.Converter, err
+	return conversion.Mapping, err
 }
 
 // state is how far a topic was read.
@@ -205,7 +205,7 @@ func (t *Topics) change(c *api.Request, current *Topic) (*Topic, error) {
 	if len(topic.URL) > maxURLBytes || len(topic.Password) > maxPasswordBytes || len(topic.Mapping) > maxMappingBytes {
 		return nil, invalid("the URL can have %d bytes, the password %d and the mapping %d", maxURLBytes, maxPasswordBytes, maxMappingBytes)
 	}
-	if _, err := topic.converter(); err != nil {
+	if _, err := topic.readMapping(); err != nil {
 		return nil, invalid("%s", err)
 	}
 	s := t.states.Value(c.Name)

@@ -34,7 +34,7 @@ type worker struct {
 	name string
 	from Topic
 
-	converter importer.Converter // nil: messages are events
+	mapping   *importer.Mapping // nil: messages are events
 	address   *kafka.Address
 	decoder   *kafka.Decoder // nil without a schema registry
 	to        importer.Sender
@@ -78,7 +78,7 @@ func (w *worker) Run(ctx context.Context) {
 
 // read stores messages until it is time to look for new partitions.
 func (w *worker) read(ctx context.Context) (err error) {
-	if w.converter, err = w.from.converter(); err != nil {
+	if w.mapping, err = w.from.readMapping(); err != nil {
 		return err
 	}
 	if w.address, err = kafka.ParseAddress(w.from.URL); err != nil {
@@ -161,8 +161,8 @@ func (w *worker) storeEvents(ctx context.Context, messages []kafka.Message) erro
 				continue
 			}
 		}
-		if w.converter != nil {
-			converted, skipped, err := w.converter.Append(nil, event)
+		if w.mapping != nil {
+			converted, skipped, err := w.mapping.Append(nil, event)
 			if skipped {
 				continue
 			}
