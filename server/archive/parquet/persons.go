@@ -41,8 +41,7 @@ func (w *PersonWriter) Rows() int { return w.rows }
 func (w *PersonWriter) Add(userID []byte, anonymousIDs [][]byte, traits []byte) error {
 	rows := make([]Person, 0, max(1, len(anonymousIDs)))
 	for _, a := range anonymousIDs {
-		text := string(a)
-		rows = append(rows, Person{AnonymousID: &text})
+		rows = append(rows, Person{AnonymousID: new(string(a))})
 	}
 	if len(rows) == 0 {
 		rows = append(rows, Person{})

@@ -29,7 +29,6 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
-	"spoor/engine/event"
 	"spoor/segment/batch"
 )
 
@@ -164,10 +163,4 @@ func newSchema(paths Paths, optionalStrings ...string) *Schema {
 	}
 	s.n = len(group)
 	return s
-}
-
-// column returns the column for a value. ok is false if it is only in json.
-func (s *Schema) column(l *event.Leaf) (at int, ok bool) {
-	at, ok = s.at[Path{l.Path, l.Kind}]
-	return at, ok
 }

@@ -102,8 +102,8 @@ func (w *Writer) Add(row *event.Row) error {
 	}
 	for i := range row.Leaves {
 		l := &row.Leaves[i]
-		at, ok := w.s.column(l)
-		if !ok {
+		at, ok := w.s.at[Path{l.Path, l.Kind}]
+		if !ok { // it is only in json
 			continue
 		}
 		switch l.Kind {

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 )
@@ -108,17 +109,15 @@ func (q *Quota) Acquire(ctx context.Context, key string, units, cost int64, wait
 func (q *Quota) cancel(k *keyQueue, w *waiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for i, other := range k.queue {
-		if other != w {
-			continue
-		}
-		k.queue = append(k.queue[:i], k.queue[i+1:]...)
-		q.waiting--
-		q.serveWaiting() // smaller requests may have waited for this one
-		q.forget(k)
-		return true
+	i := slices.Index(k.queue, w)
+	if i < 0 {
+		return false
 	}
-	return false
+	k.queue = slices.Delete(k.queue, i, i+1)
+	q.waiting--
+	q.serveWaiting() // smaller requests may have waited for this one
+	q.forget(k)
+	return true
 }
 
 // ForceAcquire takes units without waiting, even if none are free. It is for work that has started and

@@ -50,24 +50,15 @@ func (b *builder) isFull() bool {
 	return b.dec.Rows() >= sealRows || b.dec.Size() >= sealBytes || b.dec.Full()
 }
 
-// takeShared returns a builder that other requests may have rows in.
-func (c *Collector) takeShared() *builder {
+// take returns a builder: one without rows if own is set, otherwise one that other requests may have rows in.
+func (c *Collector) take(own bool) (b *builder) {
 	c.mu.Lock()
-	b := pop(&c.open)
+	if !own {
+		b = pop(&c.open)
+	}
 	if b == nil {
 		b = pop(&c.free)
 	}
-	c.mu.Unlock()
-	if b == nil {
-		b = c.newBuilder()
-	}
-	return b
-}
-
-// takeEmpty returns a builder without rows.
-func (c *Collector) takeEmpty() *builder {
-	c.mu.Lock()
-	b := pop(&c.free)
 	c.mu.Unlock()
 	if b == nil {
 		b = c.newBuilder()

@@ -349,11 +349,7 @@ func (r *Request) begin(c *Collector) error {
 // takeBuilder waits for a CPU and takes a builder: one of its own, or one that it shares.
 func (r *Request) takeBuilder(own bool) {
 	r.collector.decoders <- struct{}{}
-	if own {
-		r.useBuilder(r.collector.takeEmpty(), true)
-		return
-	}
-	r.useBuilder(r.collector.takeShared(), false)
+	r.useBuilder(own)
 }
 
 // takeOwnBuilder replaces a shared builder that is too full.
@@ -363,10 +359,11 @@ func (r *Request) takeOwnBuilder() {
 	c.giveBackFull(r.decode.builder)
 	c.signal()
 	c.mu.Unlock()
-	r.useBuilder(c.takeEmpty(), true)
+	r.useBuilder(true)
 }
 
-func (r *Request) useBuilder(b *builder, own bool) {
+func (r *Request) useBuilder(own bool) {
+	b := r.collector.take(own)
 	r.decode.builder = b
 	r.decode.ownBuilder = own
 	r.decode.firstRow = b.dec.Rows()
