@@ -2,6 +2,7 @@ package parquet
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -148,6 +149,16 @@ func bombs(t testing.TB) map[string][]byte {
 	})
 	hide("a dictionary after the data", func(m *format.ColumnMetaData, _, huge, _ int64) { m.DictionaryPageOffset = huge })
 	return out
+}
+
+func TestAFooterOfNestedListsIsRefusedBeforeItOverflowsTheStack(t *testing.T) {
+	const listOfOneList = 1<<4 | thriftList
+	for _, levels := range []int{2 * maxThriftDepth, maxFooterBytes - 2} {
+		footer := append(bytes.Repeat([]byte{listOfOneList}, levels), thriftList, 0) // an empty list ends them
+		file := binary.LittleEndian.AppendUint32(append([]byte("PAR1"), footer...), uint32(len(footer)))
+		file = append(file, "PAR1"...)
+		require.ErrorIs(t, guardFooter(bytes.NewReader(file), int64(len(file))), ErrHostile)
+	}
 }
 
 func TestFilesThatClaimTooMuchAreRefusedInLittleMemory(t *testing.T) {

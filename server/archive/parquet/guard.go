@@ -105,7 +105,7 @@ const (
 
 // skipStruct skips a struct. field may read a field and then returns true; it may be nil.
 func (c *compact) skipStruct(depth int, field func(id int16, kind byte) (read bool, err error)) error {
-	if c.structs++; c.structs > maxFooterStructs || depth == 0 {
+	if c.structs++; c.structs > maxFooterStructs || depth <= 0 {
 		return hostile("more than %d fields, or nested more than %d levels deep", maxFooterStructs, maxThriftDepth)
 	}
 	id := int16(0)
@@ -159,6 +159,9 @@ func (c *compact) skipValue(kind byte, depth int, inList bool) error {
 		}
 		return c.skip(n)
 	case thriftList, thriftSet:
+		if depth <= 1 {
+			return hostile("lists that are nested more than %d levels deep", maxThriftDepth)
+		}
 		b, err := c.byte()
 		if err != nil {
 			return err
