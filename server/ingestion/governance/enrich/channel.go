@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"net/url"
 	"strings"
-	"unicode/utf8"
 )
 
 // unescape decodes a URL parameter, truncated to whole characters.
@@ -13,13 +12,7 @@ func unescape(value []byte) string {
 	if err != nil {
 		text = string(value)
 	}
-	if len(text) > maxFieldBytes {
-		text = text[:maxFieldBytes]
-		for len(text) > 0 && !utf8.ValidString(text[max(0, len(text)-utf8.UTFMax):]) {
-			text = text[:len(text)-1]
-		}
-	}
-	return strings.ToValidUTF8(text, "")
+	return strings.ToValidUTF8(text[:min(len(text), maxFieldBytes)], "")
 }
 
 // hostOf returns the host of an absolute URL in lower case without www., or "".
