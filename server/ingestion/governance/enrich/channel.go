@@ -3,6 +3,7 @@ package enrich
 import (
 	"bytes"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -21,11 +22,8 @@ func hostOf(address []byte) string {
 	if !ok {
 		return ""
 	}
-	for i, c := range rest {
-		if c == '/' || c == '?' || c == '#' {
-			rest = rest[:i]
-			break
-		}
+	if i := bytes.IndexAny(rest, "/?#"); i >= 0 {
+		rest = rest[:i]
 	}
 	if i := bytes.LastIndexByte(rest, '@'); i >= 0 {
 		rest = rest[i+1:]
@@ -64,18 +62,9 @@ var (
 	socialHosts = []string{"t.co", "x.com", "lnkd.in", "youtu.be", "l.facebook.com", "news.ycombinator.com"}
 )
 
-func isOneOf(list []string, word string) bool {
-	for _, w := range list {
-		if w == word {
-			return true
-		}
-	}
-	return false
-}
-
 func hasSite(list []string, host string) bool {
 	for part := range strings.SplitSeq(host, ".") {
-		if isOneOf(list, part) {
+		if slices.Contains(list, part) {
 			return true
 		}
 	}
@@ -87,11 +76,11 @@ func hasSite(list []string, host string) bool {
 func (c *arguments) channel(host, from string) string {
 	medium := strings.ToLower(c.medium)
 	switch {
-	case c.paid, isOneOf(paidMedia, medium):
+	case c.paid, slices.Contains(paidMedia, medium):
 		return "paid"
-	case isOneOf(mailMedia, medium):
+	case slices.Contains(mailMedia, medium):
 		return "email"
-	case isOneOf(socialWord, medium):
+	case slices.Contains(socialWord, medium):
 		return "social"
 	case medium == "affiliate" || medium == "affiliates":
 		return "affiliate"
@@ -103,14 +92,14 @@ func (c *arguments) channel(host, from string) string {
 		return "direct"
 	case from == host || strings.HasSuffix(from, "."+host) || strings.HasSuffix(host, "."+from):
 		return ""
-	case isOneOf(socialHosts, from) || hasSite(socialSites, from):
+	case slices.Contains(socialHosts, from) || hasSite(socialSites, from):
 		return "social"
 	case hasSite(searchSites, from):
 		service, _, _ := strings.Cut(from, ".")
 		switch {
 		case service == "mail":
 			return "email"
-		case isOneOf(otherServices, service):
+		case slices.Contains(otherServices, service):
 			return "referral"
 		}
 		return "search"
