@@ -37,7 +37,7 @@ type runCmd struct {
 	Seed   uint64   `help:"Random seed. The default differs from other benchmarks, so that nothing is tuned to the measured data." default:"2" placeholder:"S"`
 	Runs   int      `help:"Number of measured runs per query and system after one warm-up run; medians are reported." default:"7" placeholder:"N"`
 	Peers  string   `help:"Directory where make bench-peers installed the other systems. Missing ones are skipped." default:"bench/.peers" type:"path" placeholder:"DIR"`
-	Peer   []string `help:"Only this system: clickhouse, duckdb, victorialogs, or loop for hand-written Go loops. Can be repeated. none measures Spoor alone." placeholder:"NAME"`
+	Peer   []string `help:"Only this system: clickhouse, duckdb or victorialogs. Can be repeated. none measures Spoor alone." placeholder:"NAME"`
 	Only   string   `help:"Only queries whose name contains this text." placeholder:"TEXT"`
 	Dir    string   `help:"Directory for temporary data; the system's default if omitted." type:"path" placeholder:"DIR"`
 	Memory string   `help:"Memory limit of the server." default:"1024MiB" placeholder:"SIZE"`

@@ -157,8 +157,8 @@ func testDriver(t *testing.T, kind string) {
 
 func TestAPeerOrAQuestionThatThereIsNotIsRefusedBeforeAnythingIsMade(t *testing.T) {
 	for want, c := range map[string]Config{
-		`there is no system "oracle"; want one of clickhouse, duckdb, victorialogs, loop`: {Runs: 1, Peers: []string{"duckdb", "oracle"}},
-		`no question has a name that contains "nonsense"`:                                 {Runs: 1, Only: "nonsense"},
+		`there is no system "oracle"; want one of clickhouse, duckdb, victorialogs`: {Runs: 1, Peers: []string{"duckdb", "oracle"}},
+		`no question has a name that contains "nonsense"`:                           {Runs: 1, Only: "nonsense"},
 		`0 runs requested`: {},
 	} {
 		c.Dir = filepath.Join(t.TempDir(), "not made")

@@ -70,8 +70,6 @@ type Question struct {
 	Name  string  `json:"name"`
 	Text  string  `json:"query"`
 	Times []Times `json:"times"`
-	// Loop is a hand-written loop over arrays, for plain aggregations. It is a yardstick and not part of Ratio.
-	Loop *Times `json:"loop,omitempty"`
 	// Ratio is the median of the fastest other system divided by Spoor's, 0 if there is none.
 	Ratio float64 `json:"ratio_to_fastest_peer"`
 }
@@ -112,11 +110,7 @@ func (q *Question) finish() {
 
 // difference describes the first result that differs from Spoor's, "" if there is none.
 func (q *Question) difference() string {
-	all := q.Times
-	if q.Loop != nil {
-		all = append(slices.Clip(all), *q.Loop)
-	}
-	for _, t := range all {
+	for _, t := range q.Times {
 		if t.Differs != "" {
 			return t.System + ": " + t.Differs
 		}
@@ -155,7 +149,7 @@ func (r *Report) WriteTable(out io.Writer) error {
 		for _, q := range r.Questions[0].Times {
 			head = append(head, q.System)
 		}
-		_, _ = fmt.Fprintln(t, strings.Join(append(head, "ratio", "Go loop", "answers"), "\t"))
+		_, _ = fmt.Fprintln(t, strings.Join(append(head, "ratio", "answers"), "\t"))
 	}
 	for _, q := range r.Questions {
 		line := []string{q.Name}
@@ -166,19 +160,15 @@ func (r *Report) WriteTable(out io.Writer) error {
 				line = append(line, fmt.Sprintf("%.1f (%.1f to %.1f)", s.Median, s.Fastest, s.Slowest))
 			}
 		}
-		var ratio, loop, same string
+		var ratio, same string
 		if len(q.Times) > 1 {
 			ratio = fmt.Sprintf("%.1f x", q.Ratio)
-			same = "equal"
-		}
-		if q.Loop != nil {
-			loop = fmt.Sprintf("%.1f", q.Loop.Median)
 			same = "equal"
 		}
 		if d := q.difference(); d != "" {
 			same = "DIFFER: " + d
 		}
-		_, _ = fmt.Fprintln(t, strings.Join(append(line, ratio, loop, same), "\t"))
+		_, _ = fmt.Fprintln(t, strings.Join(append(line, ratio, same), "\t"))
 	}
 	_ = t.Flush()
 	return w.Flush()

@@ -18,20 +18,18 @@ import (
 	"time"
 
 	"spoor/bench/ingest"
-	"spoor/bench/loops"
 	"spoor/bench/process"
 	"spoor/bench/questions"
 	"spoor/internal/workload"
 )
 
 // PeerNames are the systems to compare with.
-var PeerNames = []string{clickhouseKind, duckdbKind, victoriaKind, loopKind}
+var PeerNames = []string{clickhouseKind, duckdbKind, victoriaKind}
 
 const (
 	clickhouseKind = "clickhouse"
 	duckdbKind     = "duckdb"
 	victoriaKind   = "victorialogs"
-	loopKind       = "loop"
 )
 
 // Limits of a Config.
@@ -112,9 +110,8 @@ type run struct {
 	c        Config
 	dir      string
 	workload workload.Config
-	file     string       // of the events; "" if no other system needs one
-	table    *loops.Table // nil without hand-written loops
-	base     string       // URL of Spoor
+	file     string // of the events; "" if no other system needs one
+	base     string // URL of Spoor
 	drivers  []*driver
 	pids     []string // of Spoor's server, then of the drivers
 	report   *Report
@@ -150,13 +147,6 @@ func (r *run) loaded(ctx context.Context, address, pid string, own *ingest.Repor
 	}()
 	if err := r.peers(ctx); err != nil {
 		return err
-	}
-	if r.wants(loopKind) {
-		r.c.Progress("loading arrays for hand-written loops")
-		if r.table, err = loops.Load(r.workload); err != nil {
-			return err
-		}
-		runtime.GC() // now, and not during a measurement
 	}
 	return r.ask(ctx)
 }
@@ -264,29 +254,10 @@ func (r *run) ask(ctx context.Context) error {
 			}
 			row.Times = append(row.Times, t)
 		}
-		row.Loop = r.loop(q, want)
 		row.finish()
 		r.report.Questions = append(r.report.Questions, row)
 	}
 	return nil
-}
-
-// loop measures the hand-written loop for a question. It returns nil if there is none.
-func (r *run) loop(q questions.Question, want Rows) *Times {
-	loop := loops.ByQuestion[q.Name]
-	if loop == nil || r.table == nil {
-		return nil
-	}
-	got := Rows(loop(r.table)).normal()
-	took := make([]time.Duration, r.c.Runs)
-	for i := range took {
-		begin := time.Now()
-		loop(r.table)
-		took[i] = time.Since(begin)
-	}
-	t := timesOf("Go loop", took)
-	t.Differs = differences(want, got)
-	return &t
 }
 
 // spoor asks Spoor. Its query cache is off.
