@@ -24,22 +24,20 @@ type segmentCmd struct {
 }
 
 type segmentSizesCmd struct {
-	Files  []string `arg:"" type:"path" help:"Data directories or segment files."`
-	Floors bool     `help:"Also compute the entropy of each column: the least space its values could take."`
-	JSON   bool     `help:"Print JSON." name:"json"`
+	Files []string `arg:"" type:"path" help:"Data directories or segment files."`
+	JSON  bool     `help:"Print JSON." name:"json"`
 }
 
 // Help implements kong.HelpProvider.
 func (segmentSizesCmd) Help() string {
 	return examples("Accounts for every byte: columns, dictionaries, ids, timelines, person sets, filters and the log. Works while a server uses the data. Run spoor compact first to see the final sizes.",
 		"spoor segment sizes data",
-		"spoor segment sizes data --floors",
 		"spoor segment sizes data/store/00000012.seg --json")
 }
 
 // Run implements the command.
 func (c *segmentSizesCmd) Run(env *environment) error {
-	r, err := segmentSizes(c.Files, c.Floors)
+	r, err := segmentSizes(c.Files)
 	if err != nil {
 		return err
 	}

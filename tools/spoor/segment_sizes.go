@@ -28,8 +28,6 @@ type sizesPart struct {
 	Name     string  `json:"name"`
 	Bytes    int64   `json:"bytes"`
 	PerEvent float64 `json:"bytes_per_event"`
-	// Floor is the entropy of the values in bytes per event; nil if unknown.
-	Floor *float64 `json:"floor_bytes_per_event,omitempty"`
 }
 
 // others are the files of a data directory that are not segments, by suffix.
@@ -47,14 +45,13 @@ const (
 )
 
 // segmentSizes accounts for segment files, or for all files of data directories. A server may be
-// using them: files that disappear meanwhile are skipped. With floors it reads every value,
-// otherwise only the directories of segments.
-func segmentSizes(names []string, floors bool) (*sizesReport, error) {
-	a := account{bytes: map[string]int64{}, floors: map[string]float64{}}
+// using them: files that disappear meanwhile are skipped. It reads only the directories of segments.
+func segmentSizes(names []string) (*sizesReport, error) {
+	a := account{bytes: map[string]int64{}}
 	for _, name := range names {
 		err := filepath.WalkDir(name, func(path string, d fs.DirEntry, err error) error {
 			if err == nil && !d.IsDir() {
-				err = a.file(path, floors)
+				err = a.file(path)
 			}
 			if errors.Is(err, fs.ErrNotExist) && path != name {
 				return nil
@@ -68,25 +65,19 @@ func segmentSizes(names []string, floors bool) (*sizesReport, error) {
 	return a.report(), nil
 }
 
-// account adds up bytes and entropy by part.
+// account adds up bytes by part.
 type account struct {
 	events int64
 	bytes  map[string]int64
-	floors map[string]float64
 }
 
-func (a *account) file(path string, floors bool) error {
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = file.Close() }()
-	info, err := file.Stat()
+func (a *account) file(path string) error {
+	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
 	if strings.HasSuffix(path, segmentSuffix) {
-		return a.segment(file, info.Size(), path, floors)
+		return oneSegment(path, a.segment)
 	}
 	for _, o := range others {
 		if strings.HasSuffix(path, o.suffix) {
@@ -98,11 +89,7 @@ func (a *account) file(path string, floors bool) error {
 	return nil
 }
 
-func (a *account) segment(file *os.File, size int64, path string, floors bool) error {
-	r, err := segment.Open(file, size, path, nil)
-	if err != nil {
-		return err
-	}
+func (a *account) segment(_ string, r *segment.Reader) error {
 	parts, err := r.Parts()
 	if err != nil {
 		return err
@@ -111,20 +98,13 @@ func (a *account) segment(file *os.File, size int64, path string, floors bool) e
 		a.bytes[p.Name] += p.Bytes
 	}
 	a.events += int64(r.Rows())
-	if !floors {
-		return nil
-	}
-	return a.entropy(r)
+	return nil
 }
 
 func (a *account) report() *sizesReport {
 	r := &sizesReport{Events: a.events}
 	for name, bytes := range a.bytes {
 		p := sizesPart{Name: name, Bytes: bytes, PerEvent: perEvent(float64(bytes), a.events)}
-		if bits, ok := a.floors[name]; ok {
-			floor := perEvent(bits/8, a.events)
-			p.Floor = &floor
-		}
 		r.Bytes += bytes
 		r.Parts = append(r.Parts, p)
 	}
@@ -142,21 +122,12 @@ func (r *sizesReport) WriteTable(w io.Writer) {
 	t := table.NewWriter()
 	t.SetOutputMirror(w)
 	t.SetStyle(table.StyleLight)
-	head := table.Row{"part", "bytes", "per event", "%"}
-	floors := slices.ContainsFunc(r.Parts, func(p sizesPart) bool { return p.Floor != nil })
-	if floors {
-		head = append(head, "floor")
-	}
-	t.AppendHeader(head)
+	t.AppendHeader(table.Row{"part", "bytes", "per event", "%"})
 	for _, p := range r.Parts {
-		row := table.Row{
+		t.AppendRow(table.Row{
 			p.Name, p.Bytes, fmt.Sprintf("%.2f", p.PerEvent),
 			fmt.Sprintf("%.1f", 100*float64(p.Bytes)/float64(max(r.Bytes, 1))),
-		}
-		if p.Floor != nil {
-			row = append(row, fmt.Sprintf("%.2f", *p.Floor))
-		}
-		t.AppendRow(row)
+		})
 	}
 	t.AppendFooter(table.Row{
 		fmt.Sprintf("%d events", r.Events), r.Bytes,
