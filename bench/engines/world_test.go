@@ -148,7 +148,7 @@ func (w *world) serve() (end func(), err error) {
 		return nil, err
 	}
 	w.url = "http://" + address
-	cmd := exec.Command(w.binary, "serve", "--data", filepath.Join(w.dir, "data"), "--listen", address, "--raw", w.raw, "--log-level", "warn")
+	cmd := exec.Command(w.binary, "serve", "--data", filepath.Join(w.dir, "data"), "--listen", address, "--archive", w.raw, "--log-level", "warn")
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		return nil, err

@@ -128,7 +128,7 @@ func testStoreIsRebuilt(t *testing.T, place string, flags ...string) {
 	}
 
 	data := filepath.Join(dir, "data")
-	serve := append([]string{"--data", data, "--raw", place}, flags...)
+	serve := append([]string{"--data", data, "--archive", place}, flags...)
 	s := startServe(t, serve...)
 	s.awaitReady()
 	code, out := command(s, "import", events)
@@ -157,7 +157,7 @@ func testStoreIsRebuilt(t *testing.T, place string, flags ...string) {
 	require.Contains(t, s.awaitRaw(func(r rawState) bool { return r.Error != "" }).Error, "belongs to another store")
 	endpoint := []string{}
 	for i := 0; i+1 < len(flags); i += 2 {
-		endpoint = append(endpoint, strings.Replace(flags[i], "--raw-", "--", 1), flags[i+1])
+		endpoint = append(endpoint, strings.Replace(flags[i], "--archive-", "--", 1), flags[i+1])
 	}
 	replay := append([]string{"replay", place, "--json", "--resume", filepath.Join(dir, "done")}, endpoint...)
 	code, out = command(s, replay...)
@@ -191,7 +191,7 @@ func testStoreIsRebuilt(t *testing.T, place string, flags ...string) {
 	require.Contains(t, end.out, "was canceled")
 	require.Equal(t, []any{id, "canceled"}, []any{s.jobs()[0].ID, s.jobs()[0].State})
 	s.end()
-	s = startServe(t, append(serve, "--raw-adopt")...)
+	s = startServe(t, append(serve, "--archive-adopt")...)
 	s.awaitReady()
 	require.Equal(t, state.Events, s.awaitRaw(func(r rawState) bool { return r.Events > 0 }).Events)
 	s.end()
@@ -203,7 +203,7 @@ func TestAStoreThatWasLostIsRebuiltFromTheRawTierAndAnswersTheSame(t *testing.T)
 
 func TestIntegration_AStoreThatWasLostIsRebuiltFromS3(t *testing.T) {
 	g := objstoretest.Start(t, t.TempDir())
-	testStoreIsRebuilt(t, "s3://"+objstoretest.Bucket+"/prod", "--raw-endpoint", g.Endpoint(), "--raw-region", "us-east-1")
+	testStoreIsRebuilt(t, "s3://"+objstoretest.Bucket+"/prod", "--archive-endpoint", g.Endpoint(), "--archive-region", "us-east-1")
 }
 
 func TestARebuiltServerHasTheEventsOfAnonymisedPeople(t *testing.T) {

@@ -73,7 +73,7 @@ func replayed(t *testing.T, events int) string {
 // comes back by the functions given.
 func testDaysInTheObjectStore(t *testing.T, place string, goAway, comeBack func(), flags ...string) {
 	data := filepath.Join(t.TempDir(), "data")
-	serve := append([]string{"--data", data, "--raw", place, "--cold-cache", "8MiB"}, flags...)
+	serve := append([]string{"--data", data, "--archive", place, "--cold-cache", "8MiB"}, flags...)
 	s := startServe(t, serve...)
 	s.awaitReady()
 	lines := strings.SplitAfter(replayed(t, 6000), "\n")
@@ -166,5 +166,5 @@ func TestOldDaysAreReadFromADirectoryThatMayGoAway(t *testing.T) {
 
 func TestIntegration_OldDaysAreReadFromS3ThatMayGoAway(t *testing.T) {
 	g := objstoretest.Start(t, t.TempDir())
-	testDaysInTheObjectStore(t, "s3://"+objstoretest.Bucket+"/node", g.Kill, g.Run, "--raw-endpoint", g.Endpoint(), "--raw-region", "us-east-1")
+	testDaysInTheObjectStore(t, "s3://"+objstoretest.Bucket+"/node", g.Kill, g.Run, "--archive-endpoint", g.Endpoint(), "--archive-region", "us-east-1")
 }

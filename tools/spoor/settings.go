@@ -3,15 +3,13 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
-	"github.com/knadh/koanf/parsers/json"
-	"github.com/knadh/koanf/parsers/yaml"
-	"github.com/knadh/koanf/providers/rawbytes"
-	"github.com/knadh/koanf/v2"
+	"go.yaml.in/yaml/v3"
 )
 
 // envPrefix is the prefix of all environment variables that Spoor reads.
@@ -23,19 +21,7 @@ type settings struct {
 	getenv func(string) string
 	keys   map[*kong.Flag]string // a flag's key in the file, such as serve.data
 	config *kong.Flag
-	file   *koanf.Koanf // nil until it is read
-}
-
-// oldFlags are earlier names of flags, by command. They still work on the command line, in the
-// environment and in the configuration file, but are not shown.
-var oldFlags = map[string]string{
-	"serve.archive": "raw", "serve.archive-endpoint": "raw-endpoint", "serve.archive-region": "raw-region",
-	"serve.archive-encryption": "raw-encryption", "serve.archive-delay": "raw-delay",
-	"serve.archive-adopt": "raw-adopt",
-	"query.archive":       "raw", "query.archive-endpoint": "raw-endpoint", "query.archive-region": "raw-region",
-	"query.archive-encryption": "raw-encryption",
-	"tables.archive":           "raw", "tables.archive-endpoint": "raw-endpoint", "tables.archive-region": "raw-region",
-	"tables.archive-encryption": "raw-encryption",
+	file   map[string]any // values by key; nil until it is read
 }
 
 // nameFlags derives the environment variable and the configuration key of each flag from its
@@ -56,9 +42,6 @@ func (s *settings) nameFlagsOf(node *kong.Node, commands []string) {
 			s.config = flag
 		} else {
 			s.keys[flag] = strings.Join(path, ".")
-		}
-		if old, renamed := oldFlags[strings.Join(path, ".")]; renamed {
-			flag.Aliases = append(flag.Aliases, old)
 		}
 		flag.Help = strings.ReplaceAll(flag.Help, "${enum}", strings.ReplaceAll(flag.Enum, ",", ", "))
 		env := envName(path)
@@ -93,21 +76,12 @@ func (s *settings) Resolve(parse *kong.Context, _ *kong.Path, flag *kong.Flag) (
 			return nil, nil // kong reads it
 		}
 	}
-	old := oldKey(key)
-	if old != "" {
-		if v := s.getenv(envName(strings.Split(old, "."))); v != "" {
-			return v, nil
-		}
-	}
 	if s.file == nil {
 		if err := s.read(parse); err != nil {
 			return nil, err
 		}
 	}
-	if old != "" && !s.file.Exists(key) {
-		key = old
-	}
-	switch v := s.file.Get(key).(type) {
+	switch v := s.file[key].(type) {
 	case nil:
 		return nil, nil
 	case []any:
@@ -121,18 +95,9 @@ func (s *settings) Resolve(parse *kong.Context, _ *kong.Path, flag *kong.Flag) (
 	}
 }
 
-// oldKey returns the earlier key of a renamed flag, or "".
-func oldKey(key string) string {
-	old, renamed := oldFlags[key]
-	if !renamed {
-		return ""
-	}
-	return key[:strings.LastIndex(key, ".")+1] + old
-}
-
 // read loads the configuration file, if there is one.
 func (s *settings) read(parse *kong.Context) error {
-	s.file = koanf.New(".")
+	s.file = map[string]any{}
 	path, _ := parse.FlagValue(s.config).(string)
 	if path == "" {
 		return nil
@@ -141,28 +106,31 @@ func (s *settings) read(parse *kong.Context) error {
 	if err != nil {
 		return fmt.Errorf("--config: %w", err)
 	}
-	var parser koanf.Parser = yaml.Parser()
-	if strings.HasSuffix(path, ".json") {
-		parser = json.Parser()
-	}
-	if err := s.file.Load(rawbytes.Provider(data), parser); err != nil {
+	var sections map[string]any
+	if err := yaml.Unmarshal(data, &sections); err != nil { // JSON is YAML, too
 		return fmt.Errorf("--config: read %s: %w", path, err)
 	}
+	s.flatten("", sections)
 	return s.checkKeys(path)
+}
+
+// flatten adds the values of a section and its subsections to s.file, under keys such as serve.data.
+func (s *settings) flatten(prefix string, section map[string]any) {
+	for name, value := range section {
+		if subsection, ok := value.(map[string]any); ok {
+			s.flatten(prefix+name+".", subsection)
+		} else {
+			s.file[prefix+name] = value
+		}
+	}
 }
 
 // checkKeys rejects unknown settings, which are usually typos.
 func (s *settings) checkKeys(path string) error {
-	known := make([]string, 0, len(s.keys))
-	var old []string
-	for _, key := range s.keys {
-		known = append(known, key)
-		old = append(old, oldKey(key))
-	}
-	slices.Sort(known)
+	known := slices.Sorted(maps.Values(s.keys))
 	var errs []error
-	for _, key := range s.file.Keys() {
-		if slices.Contains(known, key) || slices.Contains(old, key) {
+	for _, key := range slices.Sorted(maps.Keys(s.file)) {
+		if slices.Contains(known, key) {
 			continue
 		}
 		section := key[:strings.LastIndex(key, ".")+1]

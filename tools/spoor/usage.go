@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -16,8 +15,7 @@ var parserMessages = struct{ argument, suggestion, missing *regexp.Regexp }{
 	missing:    regexp.MustCompile(`^expected "(<.*)"$`),
 }
 
-// explainUsage rewords the parser's error about a command line. The parser suggests flags by their
-// old names, too, and calls an unknown command an argument.
+// explainUsage rewords the parser's error about a command line. The parser calls an unknown command an argument.
 func explainUsage(parsed *kong.Context, err error) error {
 	text := err.Error()
 	suggested := parserMessages.suggestion.FindStringSubmatch(text)
@@ -28,21 +26,7 @@ func explainUsage(parsed *kong.Context, err error) error {
 	}
 	text = parserMessages.missing.ReplaceAllString(text, "missing argument $1")
 	if suggested != nil {
-		names := slices.DeleteFunc(strings.Split(suggested[1], ", "), isOldFlag)
-		if len(names) > 0 {
-			text += "; did you mean " + strings.Join(names, " or ") + "?"
-		}
+		text += "; did you mean " + strings.ReplaceAll(suggested[1], ", ", " or ") + "?"
 	}
 	return fmt.Errorf("%s", text)
-}
-
-// isOldFlag reports whether name, in quotes, is the earlier name of a flag.
-func isOldFlag(name string) bool {
-	name = strings.TrimPrefix(strings.Trim(name, `"`), "--")
-	for _, old := range oldFlags {
-		if name == old {
-			return true
-		}
-	}
-	return false
 }
