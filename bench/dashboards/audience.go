@@ -3,7 +3,9 @@ package dashboards
 import (
 	"context"
 	"fmt"
+	"golang.org/x/sync/errgroup"
 	"net/http"
+	"spoor/bench/process"
 	"sync"
 	"time"
 )
@@ -52,36 +54,27 @@ func newAudience(c *client, viewers int) *audience { return &audience{client: c,
 
 // run loads dashboards until ctx ends.
 func (a *audience) run(ctx context.Context) error {
-	errs := make(chan error, a.viewers)
+	var viewers errgroup.Group
 	for viewer := range a.viewers {
-		go func() { errs <- a.watch(ctx, viewer) }()
+		viewers.Go(func() error { return a.watch(ctx, viewer) })
 	}
-	var first error
-	for range a.viewers {
-		if err := <-errs; err != nil && first == nil {
-			first = err
-		}
-	}
-	return first
+	return viewers.Wait()
 }
 
 func (a *audience) watch(ctx context.Context, viewer int) error {
 	queries := Queries(viewer)
 	for ctx.Err() == nil {
 		began := time.Now()
-		errs := make([]error, len(queries))
-		var all sync.WaitGroup
-		for i, query := range queries {
-			all.Go(func() { errs[i] = a.ask(ctx, query) })
+		var all errgroup.Group
+		for _, query := range queries {
+			all.Go(func() error { return a.ask(ctx, query) })
 		}
-		all.Wait()
+		err := all.Wait()
 		if ctx.Err() != nil {
 			return nil
 		}
-		for _, err := range errs {
-			if err != nil {
-				return err
-			}
+		if err != nil {
+			return err
 		}
 		a.mu.Lock()
 		a.took = append(a.took, time.Since(began))
@@ -97,25 +90,20 @@ const retryPause = time.Second
 func (a *audience) ask(ctx context.Context, query string) error {
 	began := time.Now()
 	for ctx.Err() == nil {
-		status, body, err := a.client.call(ctx, http.MethodPost, "/api/query", "text/plain", []byte(query))
+		status, _, err := a.client.Do(ctx, http.MethodPost, "/api/query", []byte(query))
 		switch {
-		case err != nil:
-			return err
-		case status == http.StatusOK:
+		case err == nil:
 			a.mu.Lock()
 			a.tiles = append(a.tiles, time.Since(began))
 			a.mu.Unlock()
 			return nil
 		case status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests:
-			return fmt.Errorf("ask %q: the server responded with status %d: %.200s", query, status, body)
+			return fmt.Errorf("ask %q: %w", query, err)
 		}
 		a.mu.Lock()
 		a.refused++
 		a.mu.Unlock()
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryPause):
-		}
+		_ = process.Sleep(ctx, retryPause) // the loop checks ctx
 	}
 	return ctx.Err()
 }
@@ -123,7 +111,7 @@ func (a *audience) ask(ctx context.Context, query string) error {
 func (a *audience) summarize(row *Row, length time.Duration) {
 	row.QueriesPerSecond = float64(len(a.tiles)) / length.Seconds()
 	row.Refused = a.refused
-	row.P50 = milliseconds(quantile(a.took, 0.5))
-	row.P99 = milliseconds(quantile(a.took, 0.99))
+	row.P50 = process.Milliseconds(process.Quantile(a.took, 0.5))
+	row.P99 = process.Milliseconds(process.Quantile(a.took, 0.99))
 	row.Dashboards = len(a.took)
 }

@@ -1,65 +1,20 @@
 package dashboards
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"time"
+
+	"spoor/bench/process"
 )
 
 // client sends requests to the server.
-type client struct {
-	base string
-	http *http.Client
-}
+type client struct{ process.Client }
 
-func newClient(base string) *client {
-	return &client{base: base, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: MaxViewers}}}
-}
-
-// maxResponseBytes limits what is read of a response.
-const maxResponseBytes = 64 << 20
-
-// call sends a request and returns its status and body.
-func (c *client) call(ctx context.Context, method, path, contentType string, body []byte) (status int, response []byte, err error) {
-	req, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
-	if err != nil {
-		return 0, nil, err
-	}
-	if contentType != "" {
-		req.Header.Set("Content-Type", contentType)
-	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	response, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
-	return resp.StatusCode, response, err
-}
-
-// do is call for requests that must succeed.
-func (c *client) do(ctx context.Context, method, path, contentType string, body []byte) ([]byte, error) {
-	status, response, err := c.call(ctx, method, path, contentType, body)
-	if err == nil && status != http.StatusOK {
-		err = fmt.Errorf("%s %s: the server responded with status %d: %.200s", method, path, status, response)
-	}
-	return response, err
-}
-
-func (c *client) sendEvents(ctx context.Context, lines []byte) error {
-	_, err := c.do(ctx, http.MethodPost, "/api/events/batch", "application/x-ndjson", lines)
-	return err
-}
-
-func (c *client) compact(ctx context.Context) error {
-	_, err := c.do(ctx, http.MethodPost, "/api/admin/compact", "", nil)
-	return err
-}
+func newClient(base string) *client { return &client{process.Client{URL: base}} }
 
 // saveMetrics saves so many metrics with up to 20 groups each. No two are the same.
 func (c *client) saveMetrics(ctx context.Context, metrics int) error {
@@ -73,7 +28,7 @@ func (c *client) saveMetrics(ctx context.Context, metrics int) error {
 		if err != nil {
 			return err
 		}
-		if _, err := c.do(ctx, http.MethodPut, fmt.Sprintf("/api/metrics/metric_%d", i), "application/json", body); err != nil {
+		if err := c.Send(ctx, http.MethodPut, fmt.Sprintf("/api/metrics/metric_%d", i), body); err != nil {
 			return err
 		}
 	}
@@ -82,7 +37,7 @@ func (c *client) saveMetrics(ctx context.Context, metrics int) error {
 
 // follow reads the live metrics until ctx ends.
 func (c *client) follow(ctx context.Context) error {
-	_, err := c.do(ctx, http.MethodGet, "/api/live/metrics", "", nil)
+	err := c.Send(ctx, http.MethodGet, "/api/live/metrics", nil)
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -91,7 +46,7 @@ func (c *client) follow(ctx context.Context) error {
 
 // isRunning reports whether the server still works on a query.
 func (c *client) isRunning(ctx context.Context, id string) (bool, error) {
-	body, err := c.do(ctx, http.MethodGet, "/api/query/running?id="+url.QueryEscape(id), "", nil)
+	_, body, err := c.Do(ctx, http.MethodGet, "/api/query/running?id="+url.QueryEscape(id), nil)
 	if err != nil {
 		return false, err
 	}
@@ -121,7 +76,7 @@ func (m *measurement) cancel(ctx context.Context) (slowest float64, err error) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			_, _, _ = m.client.call(asking, http.MethodPost, "/api/query?cache=off&id="+id, "text/plain", []byte(slowQuery))
+			_ = m.client.Send(asking, http.MethodPost, "/api/query?cache=off&id="+id, []byte(slowQuery))
 		}()
 		err := m.client.waitFor(ctx, id, true, ended)
 		stop()
@@ -133,7 +88,7 @@ func (m *measurement) cancel(ctx context.Context) (slowest float64, err error) {
 		if err != nil {
 			return 0, err
 		}
-		slowest = max(slowest, milliseconds(time.Since(began)))
+		slowest = max(slowest, process.Milliseconds(time.Since(began)))
 	}
 	return slowest, nil
 }

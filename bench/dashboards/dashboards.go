@@ -67,7 +67,6 @@ func Run(ctx context.Context, c Config) (report *Report, err error) {
 	}
 	defer func() { err = errors.Join(err, server.Stop()) }()
 	m := &measurement{Config: c, client: newClient("http://" + server.Address), pid: server.PID(), report: &Report{Rate: c.Rate}}
-	defer m.client.http.CloseIdleConnections()
 	return m.report, m.run(ctx)
 }
 
@@ -139,7 +138,7 @@ func (m *measurement) during(ctx context.Context, length time.Duration, work fun
 	l.CPU = (after.CPU - before.CPU).Seconds() / seconds
 	l.PeakRSS = after.PeakRSS
 	l.EventsPerSecond = float64(len(took)*batchEvents) / seconds
-	l.BatchP99 = milliseconds(quantile(took, 0.99))
+	l.BatchP99 = process.Milliseconds(process.Quantile(took, 0.99))
 	return l, nil
 }
 

@@ -18,10 +18,10 @@ import (
 
 func TestEventsOfNowHaveNewIdsThoughPeopleReturn(t *testing.T) {
 	now := time.Date(2026, 12, 1, 10, 0, 0, 0, time.UTC)
-	people := &returning{config: workload.Config{Events: 300, Seed: 1}} // fewer than a batch
+	persons := &returning{config: workload.Config{Events: 300, Seed: 1}} // fewer than a batch
 	ids := map[string]bool{}
 	for range 2 {
-		body, err := people.batch(now)
+		body, err := persons.batch(now)
 		require.NoError(t, err)
 		for line := range strings.Lines(string(body)) {
 			var event struct{ EventID, Timestamp string }

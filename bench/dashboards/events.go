@@ -3,11 +3,14 @@ package dashboards
 import (
 	"context"
 	"errors"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/google/uuid"
+	"golang.org/x/sync/errgroup"
 
+	"spoor/bench/process"
 	"spoor/internal/workload"
 )
 
@@ -16,6 +19,8 @@ const (
 	batchEvents = 500
 	// connections is how many requests with events are on their way at most.
 	connections = 8
+
+	batchPath = "/api/events/batch"
 )
 
 // fill stores the events that exist before the measurement.
@@ -24,22 +29,9 @@ func (m *measurement) fill(ctx context.Context) (events int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	bodies := make(chan []byte, connections)
-	errs := make([]error, connections)
-	var senders sync.WaitGroup
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	for i := range errs {
-		senders.Go(func() {
-			for body := range bodies {
-				if errs[i] = m.client.sendEvents(ctx, body); errs[i] != nil {
-					stop()
-					return
-				}
-			}
-		})
-	}
-	for more := true; more && ctx.Err() == nil; {
+	senders, sending := errgroup.WithContext(ctx)
+	senders.SetLimit(connections)
+	for more := true; more && sending.Err() == nil; {
 		var body []byte
 		for range batchEvents {
 			if body, more = g.Next(body); !more {
@@ -48,23 +40,18 @@ func (m *measurement) fill(ctx context.Context) (events int64, err error) {
 			body = append(body, '\n')
 			events++
 		}
-		select {
-		case bodies <- body:
-		case <-ctx.Done():
-		}
+		senders.Go(func() error { return m.client.Send(sending, http.MethodPost, batchPath, body) })
 	}
-	close(bodies)
-	senders.Wait()
-	if err := errors.Join(errs...); err != nil {
+	if err := senders.Wait(); err != nil {
 		return 0, err
 	}
-	return events, m.client.compact(ctx)
+	return events, m.client.Send(ctx, http.MethodPost, "/api/admin/compact", nil)
 }
 
 // send sends events that happen now at the configured rate until ctx ends. It returns how long each batch took, from when
 // it was due.
 func (m *measurement) send(ctx context.Context) (took []time.Duration, err error) {
-	people := &returning{config: workload.Config{Events: m.Events, Seed: m.Seed}}
+	persons := &returning{config: workload.Config{Events: m.Events, Seed: m.Seed}}
 	var mu sync.Mutex
 	var failed error
 	var requests sync.WaitGroup
@@ -72,14 +59,11 @@ func (m *measurement) send(ctx context.Context) (took []time.Duration, err error
 	free := make(chan struct{}, connections)
 	pause := time.Second * batchEvents / time.Duration(m.Rate)
 	for due := time.Now(); ; due = due.Add(pause) {
-		body, err := people.batch(due)
+		body, err := persons.batch(due)
 		if err != nil {
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Until(due)):
-		}
+		_ = process.Sleep(ctx, time.Until(due)) // ctx is checked next
 		select {
 		case <-ctx.Done():
 			requests.Wait()
@@ -87,7 +71,7 @@ func (m *measurement) send(ctx context.Context) (took []time.Duration, err error
 		case free <- struct{}{}:
 		}
 		requests.Go(func() {
-			err := m.client.sendEvents(ctx, body)
+			err := m.client.Send(ctx, http.MethodPost, batchPath, body)
 			<-free
 			mu.Lock()
 			defer mu.Unlock()

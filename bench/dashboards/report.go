@@ -3,9 +3,7 @@ package dashboards
 import (
 	"fmt"
 	"io"
-	"slices"
 	"text/tabwriter"
-	"time"
 )
 
 // Report is the result of a benchmark. Times are in milliseconds, sizes in bytes.
@@ -50,26 +48,18 @@ type MetricsRow struct {
 // WriteTable writes the report as text.
 func (r *Report) WriteTable(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	if _, err := fmt.Fprintf(out, "%d events stored, %d more each second\n\n", r.Events, r.Rate); err != nil {
-		return err
-	}
+	_, _ = fmt.Fprintf(w, "%d events stored, %d more each second\n\n", r.Events, r.Rate)
 	if m := r.Metrics; m != nil {
 		note := ""
 		if m.Late {
 			note = ". The machine was too busy to store all events in time, so this says little"
 		}
-		if _, err := fmt.Fprintf(out, "%d live metrics: %.2f instead of %.2f CPUs, %+.0f %%%s\n\n", m.Metrics, m.CPU, m.CPUAlone, 100*m.Extra, note); err != nil {
-			return err
-		}
+		_, _ = fmt.Fprintf(w, "%d live metrics: %.2f instead of %.2f CPUs, %+.0f %%%s\n\n", m.Metrics, m.CPU, m.CPUAlone, 100*m.Extra, note)
 	}
-	if _, err := fmt.Fprintln(w, "viewers\tqueries/s\tdashboard p50 ms\tp99 ms\trefused\tCPUs\tpeak MiB\tevents/s\tbatch p99 ms\t"); err != nil {
-		return err
-	}
+	_, _ = fmt.Fprintln(w, "viewers\tqueries/s\tdashboard p50 ms\tp99 ms\trefused\tCPUs\tpeak MiB\tevents/s\tbatch p99 ms\t")
 	for _, row := range r.Rows {
-		if _, err := fmt.Fprintf(w, "%d\t%.0f\t%.0f\t%.0f\t%d\t%.2f\t%d\t%.0f\t%.0f\t\n", row.Viewers, row.QueriesPerSecond, row.P50, row.P99,
-			row.Refused, row.CPU, row.PeakRSS>>20, row.EventsPerSecond, row.BatchP99); err != nil {
-			return err
-		}
+		_, _ = fmt.Fprintf(w, "%d\t%.0f\t%.0f\t%.0f\t%d\t%.2f\t%d\t%.0f\t%.0f\t\n", row.Viewers, row.QueriesPerSecond, row.P50, row.P99,
+			row.Refused, row.CPU, row.PeakRSS>>20, row.EventsPerSecond, row.BatchP99)
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -77,14 +67,3 @@ func (r *Report) WriteTable(out io.Writer) error {
 	_, err := fmt.Fprintf(out, "\nA cancelled query ended after %.0f ms at most.\n", r.Cancelled)
 	return err
 }
-
-// quantile returns a quantile of times, or 0 if there are none. It sorts them.
-func quantile(times []time.Duration, share float64) time.Duration {
-	if len(times) == 0 {
-		return 0
-	}
-	slices.Sort(times)
-	return times[min(int(share*float64(len(times))), len(times)-1)]
-}
-
-func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -23,6 +20,7 @@ type Config struct {
 	Workload    Workload
 	From        string // file of events to send; "": generate the workload
 	Batch       int    // events per request
+	Rate        int    // events per second, sent on schedule even if responses are slow; 0: as fast as possible
 	Connections int
 	Dir         string // directory for the events and the server's data; "": the default for temporary files
 
@@ -140,7 +138,7 @@ func (m *measurement) local(ctx context.Context) (err error) {
 	loaded, _ := process.UsageOf(p.PID())
 	stopTrickle := func() {}
 	if m.c.Live {
-		stopTrickle = trickle(ctx, p.Address)
+		stopTrickle = trickle(ctx, p.Client())
 		defer stopTrickle()
 	} else if err := m.compact(ctx, p.Address); err != nil {
 		return err
@@ -227,6 +225,9 @@ func (m *measurement) load(ctx context.Context, address string, s batches) error
 	before, known := process.UsageOf("self")
 	begin := time.Now()
 	l := &loader{address: address, key: m.c.Key, src: s}
+	if m.c.Rate > 0 {
+		l.interval = time.Second * time.Duration(m.c.Batch) / time.Duration(m.c.Rate)
+	}
 	sums, err := l.run(ctx, m.c.Connections)
 	if err != nil {
 		return err
@@ -246,9 +247,9 @@ func (m *measurement) load(ctx context.Context, address string, s batches) error
 	r.Rejected = sums.rejected
 	r.Retries = sums.retries
 	r.EventsPerSecond = float64(r.Events) / r.LoadSeconds
-	r.LatencyP50 = sums.quantile(0.5).Seconds()
-	r.LatencyP99 = sums.quantile(0.99).Seconds()
-	r.LatencyMax = sums.quantile(1).Seconds()
+	r.LatencyP50 = process.Quantile(sums.latency, 0.5).Seconds()
+	r.LatencyP99 = process.Quantile(sums.latency, 0.99).Seconds()
+	r.LatencyMax = process.Quantile(sums.latency, 1).Seconds()
 	return nil
 }
 
@@ -256,24 +257,19 @@ func (m *measurement) load(ctx context.Context, address string, s batches) error
 func (m *measurement) compact(ctx context.Context, address string) error {
 	m.c.Progress("compacting")
 	begin := time.Now()
-	err := post(ctx, "http://"+address+"/api/admin/compact", m.c.Key, "")
+	err := process.Client{URL: "http://" + address, Key: m.c.Key}.Send(ctx, http.MethodPost, "/api/admin/compact", nil)
 	m.report.CompactSeconds = time.Since(begin).Seconds()
 	return err
 }
 
 // trickle sends an event each second until stop is called. Its time is before that of all workloads.
-func trickle(ctx context.Context, address string) (stop func()) {
+func trickle(ctx context.Context, server process.Client) (stop func()) {
 	const event = `{"userId":"trickle","eventName":"trickle","timestamp":"2020-01-01T00:00:00Z"}`
 	ctx, cancel := context.WithCancel(ctx)
 	var sending sync.WaitGroup
 	sending.Go(func() {
-		for seconds := time.Tick(time.Second); ; {
-			select {
-			case <-seconds:
-				_ = post(ctx, "http://"+address+"/api/events", "", event) // if the server is gone, the measurement fails anyway
-			case <-ctx.Done():
-				return
-			}
+		for process.Sleep(ctx, time.Second) == nil {
+			_ = server.Send(ctx, http.MethodPost, "/api/events", []byte(event)) // if the server is gone, the measurement fails anyway
 		}
 	})
 	return func() {
@@ -284,44 +280,10 @@ func trickle(ctx context.Context, address string) (stop func()) {
 
 // disk measures the size of the data directory.
 func (m *measurement) disk() error {
-	return filepath.WalkDir(m.data, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		info, err := d.Info()
-		if errors.Is(err, fs.ErrNotExist) { // merged meanwhile
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		m.report.Files++
-		m.report.DataBytes += info.Size()
-		if !strings.HasPrefix(path, filepath.Join(m.data, "log")+string(filepath.Separator)) {
-			m.report.StoreBytes += info.Size()
-		}
-		return nil
-	})
-}
-
-// post sends a request and expects status 200.
-func post(ctx context.Context, url, key, content string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(content))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	if key != "" {
-		req.Header.Set("Authorization", "Bearer "+key)
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("POST %s: the server responded with status %d: %.200s", url, resp.StatusCode, body)
-	}
-	return err
+	files, size, err := process.DiskUsage(m.data)
+	_, logSize, logErr := process.DiskUsage(filepath.Join(m.data, "log"))
+	m.report.Files = files
+	m.report.DataBytes = size
+	m.report.StoreBytes = size - logSize
+	return errors.Join(err, logErr)
 }

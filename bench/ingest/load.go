@@ -5,14 +5,17 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"spoor/bench/process"
 )
 
 // batches are the events to send. Each connection opens a reader, and each batch goes to one of them.
@@ -33,6 +36,11 @@ type loader struct {
 	address string // host:port of the server
 	key     string
 	src     batches
+	// interval is the time between two batches of all connections; 0 sends them as fast as possible.
+	interval time.Duration
+
+	began     time.Time
+	scheduled atomic.Int64 // batches
 
 	mu   sync.Mutex
 	sums loaded
@@ -41,7 +49,7 @@ type loader struct {
 // loaded is the sum of the server's responses.
 type loaded struct {
 	accepted, duplicates, rejected, retries int64
-	latency                                 []time.Duration // of each successful request; sorted at the end
+	latency                                 []time.Duration // of each successful request
 }
 
 const (
@@ -56,25 +64,18 @@ const (
 
 // run sends everything and returns the sum of the responses.
 func (l *loader) run(ctx context.Context, connections int) (loaded, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	errs := make([]error, connections)
-	var senders sync.WaitGroup
-	for i := range connections {
-		senders.Go(func() {
-			if errs[i] = l.send(ctx); errs[i] != nil {
-				cancel()
-			}
-		})
+	l.began = time.Now()
+	senders, ctx := errgroup.WithContext(ctx)
+	for range connections {
+		senders.Go(func() error { return l.send(ctx) })
 	}
-	senders.Wait()
-	slices.Sort(l.sums.latency)
-	for _, err := range errs { // the first error that isn't caused by another
-		if err != nil && !errors.Is(err, context.Canceled) {
-			return l.sums, err
-		}
-	}
-	return l.sums, errors.Join(errs...)
+	err := senders.Wait()
+	return l.sums, err
+}
+
+// due returns when the next batch is to be sent.
+func (l *loader) due() time.Time {
+	return l.began.Add(time.Duration(l.scheduled.Add(1)-1) * l.interval)
 }
 
 // send sends batches over one connection, one at a time.
@@ -141,21 +142,26 @@ func (c *connection) close() {
 
 // batch sends the current batch until the server accepts it.
 func (c *connection) batch(ctx context.Context, size int64, events int, sums *loaded) error {
+	due := c.due()
+	if err := process.Sleep(ctx, time.Until(due)); err != nil {
+		return err
+	}
 	for try := range maxTries {
 		if err := c.open(ctx); err != nil {
 			return err
 		}
 		begin := time.Now()
+		if c.interval > 0 {
+			begin = due // so that a server that falls behind is visible
+		}
 		status, body, err := c.post(size)
 		if err != nil { // an overloaded server closes connections instead of reading their requests
 			c.close()
 		}
 		if err != nil || status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests {
 			sums.retries++
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-time.After(retryAfter << min(try, maxDoublings)):
+			if err := process.Sleep(ctx, retryAfter<<min(try, maxDoublings)); err != nil {
+				return err
 			}
 			continue
 		}
@@ -213,12 +219,4 @@ func (c *connection) post(size int64) (status int, body []byte, err error) {
 	defer func() { _ = resp.Body.Close() }()
 	body, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
 	return resp.StatusCode, body, err
-}
-
-// quantile returns a quantile of the latencies.
-func (s *loaded) quantile(share float64) time.Duration {
-	if len(s.latency) == 0 {
-		return 0
-	}
-	return s.latency[min(int(share*float64(len(s.latency))), len(s.latency)-1)]
 }

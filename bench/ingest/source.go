@@ -2,7 +2,6 @@ package ingest
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -123,39 +122,23 @@ func index(path string, batch int) (*source, error) {
 	}
 	defer func() { _ = f.Close() }()
 	s := &source{path: path}
-	chunk := make([]byte, 1<<20)
+	in := bufio.NewReaderSize(f, 1<<20)
 	at := int64(0)
 	lines := 0
-	open := false
-	for {
-		n, err := f.Read(chunk)
-		rest := chunk[:n]
-		for len(rest) > 0 {
-			i := bytes.IndexByte(rest, '\n')
-			if i < 0 {
-				at += int64(len(rest))
-				open = true
-				break
-			}
-			at += int64(i + 1)
-			rest, open = rest[i+1:], false
-			if lines++; lines == batch {
-				s.add(at, lines)
-				lines = 0
-			}
+	for err == nil {
+		var line []byte
+		line, err = in.ReadBytes('\n')
+		at += int64(len(line))
+		if len(line) > 0 {
+			lines++
 		}
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return nil, err
+		if lines == batch || lines > 0 && err != nil {
+			s.add(at, lines)
+			lines = 0
 		}
 	}
-	if open {
-		lines++
-	}
-	if lines > 0 {
-		s.add(at, lines)
+	if !errors.Is(err, io.EOF) {
+		return nil, err
 	}
 	if s.total == 0 {
 		return nil, fmt.Errorf("%s is empty", path)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"spoor/bench/ingest"
+	"spoor/bench/process"
 )
 
 // Report is the result of a comparison. Sizes are in bytes.
@@ -91,7 +92,7 @@ type Times struct {
 
 func timesOf(system string, took []time.Duration) Times {
 	slices.Sort(took)
-	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+	ms := process.Milliseconds
 	return Times{System: system, Median: ms(took[len(took)/2]), Fastest: ms(took[0]), Slowest: ms(took[len(took)-1])}
 }
 

@@ -1,12 +1,10 @@
 package peers
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -32,11 +30,8 @@ const (
 	victoriaKind   = "victorialogs"
 )
 
-// Limits of a Config.
-const (
-	MaxRuns        = questions.MaxRuns
-	maxAnswerBytes = 64 << 20
-)
+// MaxRuns is the limit of Config.Runs.
+const MaxRuns = questions.MaxRuns
 
 // Config configures a comparison.
 type Config struct {
@@ -110,8 +105,8 @@ type run struct {
 	c        Config
 	dir      string
 	workload workload.Config
-	file     string // of the events; "" if no other system needs one
-	base     string // URL of Spoor
+	file     string         // of the events; "" if no other system needs one
+	server   process.Client // of Spoor
 	drivers  []*driver
 	pids     []string // of Spoor's server, then of the drivers
 	report   *Report
@@ -133,7 +128,8 @@ func (r *run) generate() (err error) {
 
 // loaded is called when Spoor has loaded everything.
 func (r *run) loaded(ctx context.Context, address, pid string, own *ingest.Report) (err error) {
-	r.base, r.pids = "http://"+address, []string{pid}
+	r.server.URL = "http://" + address
+	r.pids = []string{pid}
 	l := Load{
 		Name: "Spoor", Seconds: own.LoadSeconds, CPU: own.ServerCPU, PrepareSeconds: own.CompactSeconds,
 		PeakRSS: own.PeakRSS, Bytes: own.DataBytes,
@@ -263,7 +259,7 @@ func (r *run) ask(ctx context.Context) error {
 // spoor asks Spoor. Its query cache is off.
 func (r *run) spoor(ctx context.Context, q questions.Question, read bool) (Rows, time.Duration, error) {
 	begin := time.Now()
-	body, err := fetch(ctx, http.MethodPost, r.base+"/api/query?cache=off", "text/plain", []byte(q.Text))
+	_, body, err := r.server.Do(ctx, http.MethodPost, "/api/query?cache=off", []byte(q.Text))
 	took := time.Since(begin)
 	if err != nil || !read {
 		return nil, took, err
@@ -274,10 +270,7 @@ func (r *run) spoor(ctx context.Context, q questions.Question, read bool) (Rows,
 
 // person returns a user with an average number of events.
 func (r *run) person(ctx context.Context) (string, error) {
-	text := fmt.Sprintf("users of any exactly %d where userId exists from %s to %s limit 1", workload.EventsPerPerson,
-		workload.DefaultStart.Format(time.DateOnly),
-		workload.DefaultStart.AddDate(0, 0, workload.DefaultDays).Format(time.DateOnly))
-	body, err := fetch(ctx, http.MethodPost, r.base+"/api/query", "text/plain", []byte(text))
+	_, body, err := r.server.Do(ctx, http.MethodPost, "/api/query", []byte(questions.AveragePerson))
 	if err != nil {
 		return "", err
 	}
@@ -291,25 +284,4 @@ func (r *run) person(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("no user in the workload has %d events; use more events", workload.EventsPerPerson)
 	}
 	return a.Users[0], nil
-}
-
-// fetch sends a request and returns the body of a response with a status below 300.
-func fetch(ctx context.Context, method, url, contentType string, body []byte) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	if contentType != "" {
-		req.Header.Set("Content-Type", contentType)
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
-	if err == nil && resp.StatusCode >= http.StatusMultipleChoices {
-		err = fmt.Errorf("%s %s: the server responded with status %d: %.200s", method, url, resp.StatusCode, answer)
-	}
-	return answer, err
 }

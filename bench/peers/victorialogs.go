@@ -2,20 +2,19 @@ package peers
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"spoor/bench/process"
 )
@@ -55,18 +54,16 @@ func victoria(ctx context.Context, binary, dir, file string, events int64) (l Lo
 		_ = cmd.Wait() // the error only says that it was killed
 		err = errors.Join(err, os.RemoveAll(dir))
 	}()
-	base := "http://" + address
+	server := process.Client{URL: "http://" + address}
 	for limit := time.Now().Add(victoriaStart); ; {
-		if err = call(ctx, http.MethodGet, base+"/health", nil); err == nil {
+		if err = server.Send(ctx, http.MethodGet, "/health", nil); err == nil {
 			break
 		}
 		if time.Now().After(limit) {
 			return l, fmt.Errorf("start VictoriaLogs: %w: %s", err, output.String())
 		}
-		select {
-		case <-ctx.Done():
-			return l, ctx.Err()
-		case <-time.After(50 * time.Millisecond):
+		if err := process.Sleep(ctx, 50*time.Millisecond); err != nil {
+			return l, err
 		}
 	}
 	pid := strconv.Itoa(cmd.Process.Pid)
@@ -75,13 +72,13 @@ func victoria(ctx context.Context, binary, dir, file string, events int64) (l Lo
 		return l, err
 	}
 	begin := time.Now()
-	if err := sendLines(ctx, file, base+"/insert/jsonline?_stream_fields=eventName&_time_field=timestamp&_msg_field=eventName"); err != nil {
+	if err := sendLines(ctx, file, server, "/insert/jsonline?_stream_fields=eventName&_time_field=timestamp&_msg_field=eventName"); err != nil {
 		return l, fmt.Errorf("load VictoriaLogs: %w", err)
 	}
 	l.Seconds = time.Since(begin).Seconds()
 	begin = time.Now()
 	for _, path := range []string{"/internal/force_flush", "/internal/force_merge"} {
-		if err := call(ctx, http.MethodGet, base+path, nil); err != nil {
+		if err := server.Send(ctx, http.MethodGet, path, nil); err != nil {
 			return l, err
 		}
 	}
@@ -103,7 +100,7 @@ func victoria(ctx context.Context, binary, dir, file string, events int64) (l Lo
 func settledSize(ctx context.Context, dir string) (int64, error) {
 	last, still := int64(-1), 0
 	for range 120 {
-		size, err := sizeOf(dir)
+		_, size, err := process.DiskUsage(dir)
 		if err != nil {
 			return 0, err
 		}
@@ -112,73 +109,27 @@ func settledSize(ctx context.Context, dir string) (int64, error) {
 		} else if still++; still == 4 {
 			return size, nil
 		}
-		select {
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		case <-time.After(500 * time.Millisecond):
+		if err := process.Sleep(ctx, 500*time.Millisecond); err != nil {
+			return 0, err
 		}
 	}
 	return last, nil
 }
 
-func sizeOf(dir string) (sum int64, err error) {
-	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // removed by a merge
-		}
-		if err != nil || d.IsDir() {
-			return err
-		}
-		info, err := d.Info()
-		if err == nil {
-			sum += info.Size()
-		} else if errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
-		return err
-	})
-	return sum, err
-}
-
 // sendLines sends a file in batches of whole lines over several connections.
-func sendLines(ctx context.Context, file, url string) error {
+func sendLines(ctx context.Context, file string, server process.Client, path string) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	pieces := make(chan []byte)
-	var failed atomic.Bool
-	var senders sync.WaitGroup
-	for range victoriaConnections {
-		senders.Go(func() {
-			for body := range pieces {
-				if failed.Load() {
-					continue
-				}
-				if err := call(ctx, http.MethodPost, url, body); err != nil {
-					failed.Store(true)
-					cancel(err)
-				}
-			}
-		})
-	}
+	senders, ctx := errgroup.WithContext(ctx)
+	senders.SetLimit(victoriaConnections)
 	err = cut(f, func(piece []byte) error {
-		select {
-		case pieces <- piece:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+		senders.Go(func() error { return server.Send(ctx, http.MethodPost, path, piece) })
+		return ctx.Err()
 	})
-	close(pieces)
-	senders.Wait()
-	if cause := context.Cause(ctx); cause != nil {
-		return cause
-	}
-	return err
+	return cmp.Or(senders.Wait(), err)
 }
 
 // cut splits a stream into batches of about victoriaBatchBytes that end with a line.
@@ -206,10 +157,4 @@ func cut(r io.Reader, to func([]byte) error) error {
 		}
 		rest = buf[end:]
 	}
-}
-
-// call sends a request and expects a status below 300.
-func call(ctx context.Context, method, url string, body []byte) error {
-	_, err := fetch(ctx, method, url, "", body)
-	return err
 }

@@ -1,4 +1,4 @@
-// Package process runs a server for a benchmark, and measures what a process uses.
+// Package process runs a server for a benchmark, sends it requests, and measures what a process uses.
 package process
 
 import (
@@ -66,7 +66,7 @@ func Start(ctx context.Context, binary, data string, args []string) (*Server, ti
 	}
 	if err == nil {
 		// The server has logged that it is ready; check that it responds too.
-		err = isReady(ctx, p.Address)
+		err = p.Client().Send(ctx, http.MethodGet, "/readyz", nil)
 	}
 	took := time.Since(begin)
 	if err != nil {
@@ -78,8 +78,12 @@ func Start(ctx context.Context, binary, data string, args []string) (*Server, ti
 // PID returns the number of the process, for UsageOf.
 func (p *Server) PID() string { return strconv.Itoa(p.cmd.Process.Pid) }
 
+// Client returns a client of the server.
+func (p *Server) Client() Client { return Client{URL: "http://" + p.Address} }
+
 // Stop stops the server with SIGTERM.
 func (p *Server) Stop() error {
+	connections.CloseIdleConnections()
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
@@ -101,19 +105,4 @@ func (p *Server) Kill() error {
 	}
 	<-p.ended // the error only says that it was killed
 	return nil
-}
-
-func isReady(ctx context.Context, address string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/readyz", nil)
-	if err != nil {
-		return err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	if resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("the server responded with status %d", resp.StatusCode)
-	}
-	return errors.Join(err, resp.Body.Close())
 }

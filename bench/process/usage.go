@@ -2,8 +2,11 @@ package process
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -74,4 +77,19 @@ func procField(pid, file, name string) (int64, error) {
 		}
 	}
 	return 0, fmt.Errorf("read %s: %s is missing", path, name)
+}
+
+// DiskUsage returns the number of files below dir and their size in bytes. Files may disappear meanwhile, as in a merge.
+func DiskUsage(dir string) (files int, size int64, err error) {
+	err = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		if err == nil && !info.IsDir() {
+			files++
+			size += info.Size()
+		}
+		return err
+	})
+	return files, size, err
 }

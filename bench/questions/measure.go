@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"spoor/bench/process"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -49,14 +50,12 @@ func Measure(ctx context.Context, list []Question, runs int, clock func() time.T
 		median := took[len(took)/2]
 		rows = append(rows, Row{
 			Name: q.Name, Query: q.Text, Runs: runs,
-			Median: milliseconds(median), Fastest: milliseconds(took[0]), Slowest: milliseconds(took[len(took)-1]),
-			Mark: milliseconds(q.Mark), Met: median <= q.Mark,
+			Median: process.Milliseconds(median), Fastest: process.Milliseconds(took[0]), Slowest: process.Milliseconds(took[len(took)-1]),
+			Mark: process.Milliseconds(q.Mark), Met: median <= q.Mark,
 		})
 	}
 	return rows, nil
 }
-
-func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // WriteTable writes rows as a table, with the targets if marks is set.
 func WriteTable(out io.Writer, rows []Row, marks bool) error {

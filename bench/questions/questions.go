@@ -4,6 +4,7 @@ package questions
 
 import (
 	"fmt"
+	"spoor/internal/workload"
 	"strings"
 	"time"
 )
@@ -34,6 +35,9 @@ const (
 		" -> review_read -> wishlist_added -> add_to_cart -> cart_viewed -> coupon_applied -> remove_from_cart -> experiment_viewed" +
 		" -> banner_clicked -> notification_opened -> checkout_started -> shipping_selected -> payment_entered -> purchase_completed"
 )
+
+// AveragePerson is a query for a user with an average number of events.
+var AveragePerson = fmt.Sprintf("users of any exactly %d where userId exists%s limit 1", workload.EventsPerPerson, month)
 
 // All returns all questions, for a workload with paths. person is the userId for the history of one user.
 func All(person string) []Question {

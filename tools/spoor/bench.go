@@ -33,7 +33,6 @@ type benchCmd struct {
 	Generate   generateCmd        `cmd:"" help:"Generate a reproducible stream of realistic events."`
 	Ingest     ingestCmd          `cmd:"" help:"Measure ingestion: speed, CPU, memory and disk."`
 	Query      benchQueryCmd      `cmd:"" help:"Measure the benchmark queries, without a server."`
-	Load       loadCmd            `cmd:"" help:"Send events to a server as fast as it accepts them."`
 	Dashboards benchDashboardsCmd `cmd:"" help:"Measure dashboards and live metrics while events arrive."`
 }
 
@@ -109,6 +108,7 @@ type ingestCmd struct {
 
 	Batch       int   `help:"Events per request." default:"500" placeholder:"N"`
 	Connections int   `help:"Number of parallel connections." default:"16" placeholder:"N"`
+	Rate        int   `help:"Events per second; 0 sends as fast as possible. Latency then counts from when a request was due, so a server that falls behind is visible." placeholder:"N"`
 	CrashEvents int64 `help:"Number of events to send before the server is killed." default:"250000" placeholder:"N"`
 
 	Dir     string   `help:"Directory for temporary data; the system's default if omitted." type:"path" placeholder:"DIR"`
@@ -124,6 +124,7 @@ func (ingestCmd) Help() string {
 		"spoor bench ingest",
 		"spoor bench ingest --events 10000000 --json",
 		"spoor bench ingest --names 1000 --days 90",
+		"spoor bench ingest --connections 16 --rate 100000",
 		"spoor bench ingest --remote --server http://127.0.0.1:7480")
 }
 
@@ -134,7 +135,7 @@ func (c *ingestCmd) Run(ctx context.Context, env *environment, g *globals) error
 			Config: workload.Config{Events: c.Events, Seed: c.Seed, Days: c.Days},
 			Names:  c.Names, LateDays: c.LateDays, LatePerMille: c.LatePerMille,
 		},
-		From: c.From, Batch: c.Batch, Connections: c.Connections, CrashEvents: c.CrashEvents, Dir: c.Dir,
+		From: c.From, Batch: c.Batch, Rate: c.Rate, Connections: c.Connections, CrashEvents: c.CrashEvents, Dir: c.Dir,
 		Args:    []string{"--memory", c.Memory.String(), "--max-connections", strconv.Itoa(2 * ingest.MaxConnections)},
 		Profile: c.Profile, Key: g.Key,
 	}
@@ -330,45 +331,4 @@ func profileCPU(file string) (stop func() error, err error) {
 		pprof.StopCPUProfile()
 		return f.Close()
 	}, nil
-}
-
-type loadCmd struct {
-	Connections int           `help:"Number of parallel requests." default:"64" placeholder:"N"`
-	Batch       int           `help:"Events per request." default:"1" placeholder:"N"`
-	Rate        float64       `help:"Events per second; 0 sends as fast as possible." placeholder:"N"`
-	Duration    time.Duration `help:"Length of the measurement." default:"10s"`
-	Seed        uint64        `help:"Random seed; 0 uses the current time." placeholder:"S"`
-	Pages       bool          `help:"Send page views of about 700 bytes with user agents, campaigns and referrers, which the server enriches."`
-}
-
-// Help implements kong.HelpProvider.
-func (loadCmd) Help() string {
-	return examples("The events are stored. With --rate, latency counts from when a request was due, so a server that falls behind is visible.",
-		"spoor bench load --connections 64",
-		"spoor bench load --connections 16 --batch 500 --rate 100000",
-		"spoor bench load --connections 16 --batch 500 --pages")
-}
-
-// Run implements the command.
-func (c *loadCmd) Run(ctx context.Context, env *environment, g *globals) error {
-	if c.Seed == 0 {
-		c.Seed = uint64(time.Now().UnixNano()) >> 10
-	}
-	authorities, err := g.authorities()
-	if err != nil {
-		return err
-	}
-	r, err := runLoad(ctx, loadOptions{
-		Server: strings.TrimRight(g.Server, "/"), Key: g.Key, Authorities: authorities, Connections: c.Connections, Batch: c.Batch, Rate: c.Rate,
-		Duration: c.Duration, Seed: c.Seed, Pages: c.Pages,
-	})
-	if err != nil {
-		return err
-	}
-	if _, err := fmt.Fprintf(env.Stdout, "%.0f events/s acknowledged, %d rejected, %d failed; latency p50 %v, p99 %v, max %v\n",
-		r.PerSecond(), r.Refused, r.Failed, r.P50.Round(10*time.Microsecond), r.P99.Round(10*time.Microsecond),
-		r.Max.Round(10*time.Microsecond)); err != nil {
-		return err
-	}
-	return r.FirstError
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"spoor/bench/questions"
 	"spoor/engine"
 	"spoor/engine/event"
 	"spoor/engine/person"
@@ -165,10 +166,7 @@ func generate(ctx context.Context, g *workload.Generator, bodies chan<- []byte) 
 
 // Person returns a user with an average number of events, for queries about one user's history.
 func Person(ctx context.Context, e *query.Engine) (string, error) {
-	text := fmt.Sprintf("users of any exactly %d where userId exists from %s to %s limit 1", workload.EventsPerPerson,
-		workload.DefaultStart.Format(time.DateOnly),
-		workload.DefaultStart.AddDate(0, 0, workload.DefaultDays).Format(time.DateOnly))
-	a, err := e.Query(ctx, text)
+	a, err := e.Query(ctx, questions.AveragePerson)
 	if err != nil {
 		return "", err
 	}

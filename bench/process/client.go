@@ -1,0 +1,50 @@
+package process
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+)
+
+// Client sends requests to a server that is measured. It never retries, because that would hide time.
+type Client struct {
+	URL string // such as http://127.0.0.1:7480
+	Key string // may be empty
+}
+
+const (
+	maxIdleConnections = 1000
+	maxResponseBytes   = 64 << 20
+)
+
+// connections stay open between requests, so that measurements don't include handshakes.
+var connections = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: maxIdleConnections}}
+
+// Do sends a request and returns the response. A status of 300 or more is an error, too.
+func (c Client) Do(ctx context.Context, method, path string, body []byte) (status int, response []byte, err error) {
+	req, err := http.NewRequestWithContext(ctx, method, c.URL+path, bytes.NewReader(body))
+	if err != nil {
+		return 0, nil, err
+	}
+	if c.Key != "" {
+		req.Header.Set("Authorization", "Bearer "+c.Key)
+	}
+	resp, err := connections.Do(req)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	response, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	if err == nil && resp.StatusCode >= http.StatusMultipleChoices {
+		err = fmt.Errorf("%s %s: the server responded with status %d: %.200s", method, path, resp.StatusCode, response)
+	}
+	return resp.StatusCode, response, err
+}
+
+// Send is Do for a request whose response doesn't matter.
+func (c Client) Send(ctx context.Context, method, path string, body []byte) error {
+	_, _, err := c.Do(ctx, method, path, body)
+	return err
+}
