@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,19 +28,18 @@ type Config struct {
 	// Profile is the file for a CPU profile of the server, from its start to its first stop; "":
 	// none.
 	Profile string
-	Server  string // URL of a running server to use instead; CPU, memory and disk are not measured then
-	Key     string
-
+	// Remote is a running server to use instead, if it has a URL. CPU, memory and disk are not measured then.
+	Remote process.Client
 	// CrashEvents is the number of events to send before the server is killed, and to recover from
 	// the log afterwards.
 	CrashEvents int64
 	// Live leaves out the final compaction and keeps some events coming, so that the files stay as they are on a server that
-	// is never idle. It has no effect with Server.
+	// is never idle. It has no effect with Remote.
 	Live bool
 	// Progress, if set, is called at each step.
 	Progress func(step string)
 	// Loaded, if set, is called when everything is loaded, compacted and measured. The server runs
-	// until it returns. It is not called with Server.
+	// until it returns. It is not called with Remote.
 	Loaded func(ctx context.Context, address, pid string, soFar *Report) error
 }
 
@@ -72,7 +70,7 @@ func Run(ctx context.Context, c Config) (report *Report, err error) {
 	if m.src, err = m.source(ctx); err != nil {
 		return nil, fmt.Errorf("generate the events: %w", err)
 	}
-	if c.Server != "" {
+	if c.Remote.URL != "" {
 		return m.report, m.remote(ctx)
 	}
 	return m.report, m.local(ctx)
@@ -102,14 +100,10 @@ func (m *measurement) source(ctx context.Context) (batches, error) {
 
 // remote measures a running server from the client's side.
 func (m *measurement) remote(ctx context.Context) error {
-	base, err := url.Parse(m.c.Server)
-	if err != nil || base.Scheme != "http" || base.Host == "" {
-		return fmt.Errorf("server %q is not a URL like http://127.0.0.1:7480", m.c.Server)
-	}
-	if err := m.load(ctx, base.Host, m.src); err != nil {
+	if err := m.load(ctx, m.c.Remote, m.src); err != nil {
 		return err
 	}
-	return m.compact(ctx, base.Host)
+	return m.compact(ctx, m.c.Remote)
 }
 
 // local starts a server and measures it.
@@ -132,7 +126,7 @@ func (m *measurement) local(ctx context.Context) (err error) {
 
 	// Leave out the cost of the start.
 	before, known := process.UsageOf(p.PID())
-	if err := m.load(ctx, p.Address, m.src); err != nil {
+	if err := m.load(ctx, p.Client(), m.src); err != nil {
 		return err
 	}
 	loaded, _ := process.UsageOf(p.PID())
@@ -140,7 +134,7 @@ func (m *measurement) local(ctx context.Context) (err error) {
 	if m.c.Live {
 		stopTrickle = trickle(ctx, p.Client())
 		defer stopTrickle()
-	} else if err := m.compact(ctx, p.Address); err != nil {
+	} else if err := m.compact(ctx, p.Client()); err != nil {
 		return err
 	}
 	if known == nil {
@@ -191,7 +185,7 @@ func (m *measurement) crash(ctx context.Context, p **process.Server) error {
 	if err != nil {
 		return err
 	}
-	l := &loader{address: (*p).Address, key: m.c.Key, src: &pass{source: more}}
+	l := &loader{server: (*p).Client(), src: &pass{source: more}}
 	if _, err := l.run(ctx, m.c.Connections); err != nil {
 		return err
 	}
@@ -209,7 +203,7 @@ func (m *measurement) crash(ctx context.Context, p **process.Server) error {
 		m.report.ReadKilled = u.Read
 	}
 	// Every acknowledged event must be a duplicate now.
-	l = &loader{address: next.Address, key: m.c.Key, src: &pass{source: more}}
+	l = &loader{server: next.Client(), src: &pass{source: more}}
 	again, err := l.run(ctx, m.c.Connections)
 	if err != nil {
 		return err
@@ -220,11 +214,11 @@ func (m *measurement) crash(ctx context.Context, p **process.Server) error {
 	return nil
 }
 
-func (m *measurement) load(ctx context.Context, address string, s batches) error {
+func (m *measurement) load(ctx context.Context, server process.Client, s batches) error {
 	m.c.Progress("loading")
 	before, known := process.UsageOf("self")
 	begin := time.Now()
-	l := &loader{address: address, key: m.c.Key, src: s}
+	l := &loader{server: server, src: s}
 	if m.c.Rate > 0 {
 		l.interval = time.Second * time.Duration(m.c.Batch) / time.Duration(m.c.Rate)
 	}
@@ -254,10 +248,10 @@ func (m *measurement) load(ctx context.Context, address string, s batches) error
 }
 
 // compact waits for all compactions to finish.
-func (m *measurement) compact(ctx context.Context, address string) error {
+func (m *measurement) compact(ctx context.Context, server process.Client) error {
 	m.c.Progress("compacting")
 	begin := time.Now()
-	err := process.Client{URL: "http://" + address, Key: m.c.Key}.Send(ctx, http.MethodPost, "/api/admin/compact", nil)
+	err := server.Send(ctx, http.MethodPost, "/api/admin/compact", nil)
 	m.report.CompactSeconds = time.Since(begin).Seconds()
 	return err
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"net/url"
 	"spoor/bench/process"
 )
 
@@ -33,12 +34,12 @@ type batchReader interface {
 
 // loader sends the batches of a source over several connections.
 type loader struct {
-	address string // host:port of the server
-	key     string
-	src     batches
+	server process.Client
+	src    batches
 	// interval is the time between two batches of all connections; 0 sends them as fast as possible.
 	interval time.Duration
 
+	base      *url.URL // of server
 	began     time.Time
 	scheduled atomic.Int64 // batches
 
@@ -63,13 +64,16 @@ const (
 )
 
 // run sends everything and returns the sum of the responses.
-func (l *loader) run(ctx context.Context, connections int) (loaded, error) {
+func (l *loader) run(ctx context.Context, connections int) (_ loaded, err error) {
+	if l.base, err = url.Parse(l.server.URL); err != nil || l.base.Host == "" {
+		return loaded{}, fmt.Errorf("server %q is not a URL like http://127.0.0.1:7480", l.server.URL)
+	}
 	l.began = time.Now()
 	senders, ctx := errgroup.WithContext(ctx)
 	for range connections {
 		senders.Go(func() error { return l.send(ctx) })
 	}
-	err := senders.Wait()
+	err = senders.Wait()
 	return l.sums, err
 }
 
@@ -121,7 +125,7 @@ func (c *connection) open(ctx context.Context) error {
 	if c.conn != nil {
 		return nil
 	}
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", c.address)
+	conn, err := c.server.Dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -190,9 +194,9 @@ const smallBody = 8 << 10
 
 // writeRequest sends the current batch, which has size bytes.
 func (c *connection) writeRequest(size int64) error {
-	fmt.Fprintf(&c.request, "POST /api/events/batch HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n", c.address, size)
-	if c.key != "" {
-		fmt.Fprintf(&c.request, "Authorization: Bearer %s\r\n", c.key)
+	fmt.Fprintf(&c.request, "POST %s/api/events/batch HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n", c.base.Path, c.base.Host, size)
+	if c.server.Key != "" {
+		fmt.Fprintf(&c.request, "Authorization: Bearer %s\r\n", c.server.Key)
 	}
 	c.request.WriteString("\r\n")
 	if size <= smallBody {

@@ -26,7 +26,7 @@ func measureAgainst(t *testing.T, c Config, status func(request int64) int) (*Re
 		_, _ = fmt.Fprintf(w, `{"accepted":%d}`, bytes.Count(body, []byte("\n")))
 	}))
 	defer server.Close()
-	c.Server = server.URL
+	c.Remote.URL = server.URL
 	c.Dir = t.TempDir()
 	c.Workload.Config = workload.Config{Events: 500, Seed: 1}
 	return Run(t.Context(), c)

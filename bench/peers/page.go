@@ -3,6 +3,7 @@ package peers
 import (
 	_ "embed"
 	"fmt"
+	"github.com/dustin/go-humanize"
 	"html/template"
 	"io"
 	"strings"
@@ -22,7 +23,7 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"ms": func(v float64) string {
 		switch {
 		case v >= 1000:
-			return thousands(int64(v))
+			return humanize.Comma(int64(v))
 		case v >= 100:
 			return fmt.Sprintf("%.0f", v)
 		}
@@ -39,21 +40,12 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 		name, _, _ := strings.Cut(system, " ")
 		return name
 	},
-	"mib":       func(bytes int64) string { return thousands(bytes >> 20) },
+	"mib":       func(bytes int64) string { return humanize.Comma(bytes >> 20) },
 	"gib":       func(bytes int64) string { return fmt.Sprintf("%.0f", float64(bytes)/(1<<30)) },
-	"thousands": thousands,
-	"whole":     func(v float64) string { return thousands(int64(v)) },
+	"thousands": humanize.Comma,
+	"whole":     func(v float64) string { return humanize.Comma(int64(v)) },
 	"decimals":  func(v float64) string { return fmt.Sprintf("%.1f", v) },
 }).Parse(pageText))
-
-// thousands writes a number as 1,234,567.
-func thousands(n int64) string {
-	text := fmt.Sprint(n)
-	for i := len(text) - 3; i > 0; i -= 3 {
-		text = text[:i] + "," + text[i:]
-	}
-	return text
-}
 
 // WritePage writes the report as an HTML page with a chart, which needs no other file.
 func (r *Report) WritePage(out io.Writer) error {

@@ -2,16 +2,21 @@ package process
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/url"
 )
 
 // Client sends requests to a server that is measured. It never retries, because that would hide time.
 type Client struct {
-	URL string // such as http://127.0.0.1:7480
-	Key string // may be empty
+	URL string      // such as http://127.0.0.1:7480
+	Key string      // may be empty
+	TLS *tls.Config // for https://; nil: the defaults
 }
 
 const (
@@ -31,7 +36,11 @@ func (c Client) Do(ctx context.Context, method, path string, body []byte) (statu
 	if c.Key != "" {
 		req.Header.Set("Authorization", "Bearer "+c.Key)
 	}
-	resp, err := connections.Do(req)
+	via := connections
+	if c.TLS != nil {
+		via = &http.Client{Transport: &http.Transport{TLSClientConfig: c.TLS, DisableKeepAlives: true}}
+	}
+	resp, err := via.Do(req)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -41,6 +50,19 @@ func (c Client) Do(ctx context.Context, method, path string, body []byte) (statu
 		err = fmt.Errorf("%s %s: the server responded with status %d: %.200s", method, path, resp.StatusCode, response)
 	}
 	return resp.StatusCode, response, err
+}
+
+// Dial opens a connection for a caller that writes requests itself.
+func (c Client) Dial(ctx context.Context) (net.Conn, error) {
+	base, err := url.Parse(c.URL)
+	if err != nil {
+		return nil, err
+	}
+	address := net.JoinHostPort(base.Hostname(), cmp.Or(base.Port(), base.Scheme))
+	if base.Scheme == "https" {
+		return (&tls.Dialer{Config: c.TLS}).DialContext(ctx, "tcp", address)
+	}
+	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
 // Send is Do for a request whose response doesn't matter.

@@ -146,7 +146,7 @@ const personsPerAccount = 4
 // AppendTraits appends an identify call with the traits of a person, without a newline. Persons without a
 // userId have none.
 func (g *Generator) AppendTraits(dst []byte, person uint32) ([]byte, bool) {
-	p := g.people
+	p := g.persons
 	if !p.known(person) {
 		return dst, false
 	}

@@ -51,7 +51,7 @@ type Generator struct {
 	config   Config
 	rng      rng
 	calendar *calendar
-	people   *population
+	persons  *population
 	shop     []item
 
 	moved int64 // milliseconds added to the time of each event
@@ -82,7 +82,7 @@ func New(config Config) (*Generator, error) {
 		config:   config,
 		rng:      rng{scramble(config.Seed ^ goldenGamma)},
 		calendar: newCalendar(config.Start, config.Days),
-		people:   newPopulation(scramble(config.Seed), uint32(max(config.Events/EventsPerPerson, 1))),
+		persons:  newPopulation(scramble(config.Seed), uint32(max(config.Events/EventsPerPerson, 1))),
 		shop:     newItems(scramble(config.Seed)),
 	}
 	if !config.Until.IsZero() {
@@ -93,7 +93,7 @@ func New(config Config) (*Generator, error) {
 }
 
 // Persons returns the number of persons in the stream.
-func (g *Generator) Persons() int { return int(g.people.size) }
+func (g *Generator) Persons() int { return int(g.persons.size) }
 
 // Next appends the next event to dst as JSON, without a newline. It returns false after the last
 // event.
@@ -178,18 +178,18 @@ func (g *Generator) plan() *session {
 	begin := g.calendar.at(part, whole)
 
 	var person uint32
-	fresh := g.people.due(g.planned, whole)
+	fresh := g.persons.due(g.planned, whole)
 	if fresh {
-		person = g.people.appear()
+		person = g.persons.appear()
 	} else {
-		person = g.people.returning(r, g.calendar.day(begin), g.config.Days)
+		person = g.persons.returning(r, g.calendar.day(begin), g.config.Days)
 	}
 	g.planned += uint64(length)
 	return g.visit(person, fresh, begin, length)
 }
 
 func (g *Generator) visit(person uint32, fresh bool, begin int64, length int32) *session {
-	r, p := &g.rng, g.people
+	r, p := &g.rng, g.persons
 	known := p.known(person)
 	device := r.below(p.devices(person))
 	home, machine := p.home(person), p.machine(person, device)

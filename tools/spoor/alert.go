@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"spoor/server/analytics/alerts"
 	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
@@ -29,64 +30,21 @@ type alertCmd struct {
 
 func alertPath(name, what string) string { return "/api/alerts/" + url.PathEscape(name) + what }
 
-// alertSettings are what a person chooses of an alert.
-type alertSettings struct {
-	Title     string         `json:"title"`
-	Query     string         `json:"query"`
-	Condition alertCondition `json:"condition"`
-	For       string         `json:"for,omitzero"`
-	Channels  []string       `json:"channels"`
-	Muted     time.Time      `json:"muted_until,omitzero"`
+// describeCondition returns text such as "below 1", after "fires when the value is".
+func describeCondition(c alerts.Condition) string {
+	switch c.Type {
+	case "above", "below":
+		return fmt.Sprintf("%s %g", c.Type, c.Value)
+	case "fall":
+		return fmt.Sprintf("%g%% less than a %s ago", 100*c.Value, cmp.Or(c.Compare, "week"))
+	case "rise":
+		return fmt.Sprintf("%g%% more than a %s ago", 100*c.Value, cmp.Or(c.Compare, "week"))
+	}
+	return c.Type
 }
 
-type alertCondition struct {
-	Type    string   `json:"type"`
-	Value   *float64 `json:"value,omitempty"`
-	Compare string   `json:"compare,omitzero"`
-}
-
-// String returns text such as "below 1", after "fires when the value is".
-func (c alertCondition) String() string {
-	if c.Value == nil {
-		return c.Type
-	}
-	if c.Type == "above" || c.Type == "below" {
-		return fmt.Sprintf("%s %g", c.Type, *c.Value)
-	}
-	change := map[string]string{"fall": "less", "rise": "more"}[c.Type]
-	return fmt.Sprintf("%g%% %s than a %s ago", 100**c.Value, change, cmp.Or(c.Compare, "week"))
-}
-
-// alertStatus is an alert, as in the API.
-type alertStatus struct {
-	alertSettings
-	Name   string
-	State  string
-	Value  *float64
-	Groups []struct {
-		Key   []any
-		State string
-		Value *float64
-	}
-	More    bool `json:"more_groups"`
-	Error   string
-	Waiting map[string]string
-	Changes []struct {
-		At     time.Time
-		Firing bool
-		Text   string
-	}
-}
-
-func valueText(v *float64) string {
-	if v == nil {
-		return "-"
-	}
-	return fmt.Sprintf("%.6g", *v)
-}
-
-// values returns the latest value, or how many groups fire.
-func (a *alertStatus) values() string {
+// alertValues returns the latest value, or how many groups fire.
+func alertValues(a *alerts.Status) string {
 	if a.Groups == nil {
 		return valueText(a.Value)
 	}
@@ -99,28 +57,39 @@ func (a *alertStatus) values() string {
 	return fmt.Sprintf("%d of %s", firing, countOf(int64(len(a.Groups)), "group"))
 }
 
-func (a *alertStatus) state() string {
-	if a.Muted.After(time.Now()) {
+func alertState(a *alerts.Status) string {
+	if a.MutedUntil.After(time.Now()) {
 		return a.State + ", muted"
 	}
 	return a.State
 }
 
-func (c *adminConsole) alert(ctx context.Context, name string) (*alertStatus, []byte, error) {
-	var a alertStatus
-	answer, err := c.call(ctx, http.MethodGet, alertPath(name, ""), nil, nil, &a)
-	return &a, answer, err
+// alert returns the settings of an alert.
+func (env *environment) alert(ctx context.Context, name string) (a alerts.Alert, err error) {
+	err = env.call(ctx, client.Request{Path: alertPath(name, "")}, &a)
+	return a, err
 }
 
-func (c *adminConsole) putAlert(ctx context.Context, name string, settings alertSettings) error {
-	body, err := json.Marshal(settings)
-	if err != nil {
-		return err
-	}
+// alertBody returns an alert for a request. Unlike alerts.Condition, it spells out a limit of 0, as the server requires.
+func alertBody(a alerts.Alert) any {
+	return struct {
+		alerts.Alert
+		Condition map[string]any `json:"condition"`
+	}{a, map[string]any{"type": a.Condition.Type, "value": a.Condition.Value, "compare": a.Condition.Compare}}
+}
+
+func (env *environment) putAlert(ctx context.Context, name string, settings alerts.Alert) error {
 	var saved struct{ Warnings []string }
-	_, err = c.call(ctx, http.MethodPut, alertPath(name, ""), nil, body, &saved)
-	c.warn(saved.Warnings)
+	err := env.call(ctx, client.Request{Method: http.MethodPut, Path: alertPath(name, ""), Body: alertBody(settings)}, &saved)
+	env.warn(saved.Warnings)
 	return err
+}
+
+func valueText(v *float64) string {
+	if v == nil {
+		return "-"
+	}
+	return fmt.Sprintf("%.6g", *v)
 }
 
 // alertFlags describe an alert.
@@ -137,35 +106,27 @@ type alertFlags struct {
 	Title   string   `help:"Title of the messages; NAME by default." placeholder:"TEXT"`
 }
 
-// apply changes what the flags name.
-func (f *alertFlags) apply(s *alertSettings) {
+// apply changes what the flags name. It returns an error if something is missing then.
+func (f *alertFlags) apply(s *alerts.Alert) error {
 	s.Query = cmp.Or(f.Query, s.Query)
 	s.For = cmp.Or(f.For, s.For)
 	s.Title = cmp.Or(f.Title, s.Title)
 	if f.Channel != nil {
 		s.Channels = f.Channel
 	}
-	share := func(percent *float64) *float64 {
-		v := *percent / 100
-		return &v
-	}
 	switch {
 	case f.Below != nil:
-		s.Condition = alertCondition{Type: "below", Value: f.Below}
+		s.Condition = alerts.Condition{Type: "below", Value: *f.Below}
 	case f.Above != nil:
-		s.Condition = alertCondition{Type: "above", Value: f.Above}
+		s.Condition = alerts.Condition{Type: "above", Value: *f.Above}
 	case f.Fall != nil:
-		s.Condition = alertCondition{Type: "fall", Value: share(f.Fall)}
+		s.Condition = alerts.Condition{Type: "fall", Value: *f.Fall / 100}
 	case f.Rise != nil:
-		s.Condition = alertCondition{Type: "rise", Value: share(f.Rise)}
+		s.Condition = alerts.Condition{Type: "rise", Value: *f.Rise / 100}
 	case f.Unusual:
-		s.Condition = alertCondition{Type: "unusual"}
+		s.Condition = alerts.Condition{Type: "unusual"}
 	}
 	s.Condition.Compare = cmp.Or(f.Compare, s.Condition.Compare)
-}
-
-// check returns an error if something is missing.
-func (s *alertSettings) check() error {
 	if s.Query == "" {
 		return usageError{errors.New("a new alert needs --query, such as --query 'trend count of purchase last 15m'")}
 	}
@@ -189,77 +150,69 @@ func (alertPut) Help() string {
 }
 
 // Run implements the command.
-func (x *alertPut) Run(ctx context.Context, c *adminConsole) error {
-	old, _, err := c.alert(ctx, x.Name)
-	isNew := client.IsNotFound(err)
-	if err != nil && !isNew {
+func (x *alertPut) Run(ctx context.Context, env *environment) error {
+	settings, err := env.alert(ctx, x.Name)
+	if err != nil && !client.IsNotFound(err) {
 		return err
 	}
-	settings := old.alertSettings
-	x.apply(&settings)
 	settings.Title = cmp.Or(settings.Title, x.Name)
-	if err := settings.check(); err != nil {
+	if err := x.apply(&settings); err != nil {
 		return err
 	}
-	if err := c.putAlert(ctx, x.Name, settings); err != nil {
+	if err := env.putAlert(ctx, x.Name, settings); err != nil {
 		return err
 	}
 	name := render.Printable(x.Name)
 	if len(settings.Channels) == 0 {
-		_, err = fmt.Fprintf(c.Stdout, "Saved %s. Nobody gets a message until you add --channel NAME.\n", name)
-		return err
+		return env.printf("Saved %s. Nobody gets a message until you add --channel NAME.\n", name)
 	}
-	_, err = fmt.Fprintf(c.Stdout, "Saved %s. See when it would have fired: spoor alert preview %s\n", name, name)
-	return err
+	return env.printf("Saved %s. See when it would have fired: spoor alert preview %s\n", name, name)
 }
 
 type alertList struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *alertList) Run(ctx context.Context, c *adminConsole) error {
-	var all struct{ Alerts []alertStatus }
-	return c.list(ctx, "/api/alerts", x.JSON, &all, "No alerts. Create one: spoor alert put no-purchases --query 'trend count of purchase last 15m' --below 1", func() [][]string {
-		rows := [][]string{{"NAME", "STATE", "VALUE", "FIRES WHEN", "QUERY"}}
-		for i := range all.Alerts {
-			a := &all.Alerts[i]
-			rows = append(rows, []string{a.Name, a.state(), a.values(), a.Condition.String(), a.Query})
-		}
-		return rows
-	})
+func (x *alertList) Run(ctx context.Context, env *environment) error {
+	var all struct{ Alerts []alerts.Status }
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/alerts"}, &all); done {
+		return err
+	}
+	rows := [][]string{{"NAME", "STATE", "VALUE", "FIRES WHEN", "QUERY"}}
+	for _, a := range all.Alerts {
+		rows = append(rows, []string{a.Name, alertState(&a), alertValues(&a), describeCondition(a.Condition), a.Query})
+	}
+	return env.list(rows, "No alerts. Create one: spoor alert put no-purchases --query 'trend count of purchase last 15m' --below 1")
 }
 
 type alertShow struct {
 	Name string `arg:"" help:"Name of the alert."`
-	JSON bool   `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // maxShownChanges is how many changes are listed.
 const maxShownChanges = 10
 
 // Run implements the command.
-func (x *alertShow) Run(ctx context.Context, c *adminConsole) error {
-	a, answer, err := c.alert(ctx, x.Name)
-	if err != nil {
+func (x *alertShow) Run(ctx context.Context, env *environment) error {
+	var a alerts.Status
+	if done, err := x.ask(ctx, env, client.Request{Path: alertPath(x.Name, "")}, &a); done {
 		return err
 	}
-	if x.JSON {
-		return c.show(answer)
-	}
-	_, _ = fmt.Fprintf(c.Stdout, "%s: %s\n%s\nFires when it is %s. Now: %s\n", render.Printable(a.Title), a.state(), render.Printable(a.Query),
-		a.Condition, a.values())
+	env.printf("%s: %s\n%s\nFires when it is %s. Now: %s\n", render.Printable(a.Title), alertState(&a), render.Printable(a.Query),
+		describeCondition(a.Condition), alertValues(&a))
 	if len(a.Channels) > 0 {
-		_, _ = fmt.Fprintf(c.Stdout, "Notifies %s\n", render.Printable(strings.Join(a.Channels, ", ")))
+		env.printf("Notifies %s\n", render.Printable(strings.Join(a.Channels, ", ")))
 	}
 	if a.Error != "" {
-		_, _ = fmt.Fprintf(c.Stdout, "Cannot be checked: %s\n", render.Printable(a.Error))
+		env.printf("Cannot be checked: %s\n", render.Printable(a.Error))
 	}
 	for channel, problem := range a.Waiting {
-		_, _ = fmt.Fprintf(c.Stdout, "Cannot reach %s, trying again: %s\n", render.Printable(channel), render.Printable(problem))
+		env.printf("Cannot reach %s, trying again: %s\n", render.Printable(channel), render.Printable(problem))
 	}
-	if a.More {
-		_, _ = fmt.Fprintln(c.Stdout, "There are more groups. Only the largest are watched.")
+	if a.MoreGroups {
+		env.printf("There are more groups. Only the largest are watched.\n")
 	}
 	groups := [][]string{{"GROUP", "STATE", "VALUE"}}
 	for _, g := range a.Groups {
@@ -277,8 +230,8 @@ func (x *alertShow) Run(ctx context.Context, c *adminConsole) error {
 		if len(rows) == 1 {
 			continue
 		}
-		_, _ = fmt.Fprintln(c.Stdout)
-		if err := c.table(rows); err != nil {
+		env.printf("\n")
+		if err := env.table(rows); err != nil {
 			return err
 		}
 	}
@@ -287,7 +240,11 @@ func (x *alertShow) Run(ctx context.Context, c *adminConsole) error {
 
 func inOneLine(text string) string { return strings.ReplaceAll(text, "\n", " ") }
 
-func groupText(key []any) string {
+func groupText(encoded []byte) string {
+	var key []any
+	if json.Unmarshal(encoded, &key) != nil {
+		return string(encoded)
+	}
 	names := make([]string, len(key))
 	for i, v := range key {
 		names[i] = "(not set)"
@@ -300,7 +257,7 @@ func groupText(key []any) string {
 
 type alertPreview struct {
 	Name string `arg:"" optional:"" help:"Name of an alert, unless you give --query and a condition."`
-	JSON bool   `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 	alertFlags
 }
 
@@ -312,24 +269,19 @@ func (alertPreview) Help() string {
 }
 
 // Run implements the command.
-func (x *alertPreview) Run(ctx context.Context, c *adminConsole) error {
-	settings := alertSettings{Title: "Preview"}
+func (x *alertPreview) Run(ctx context.Context, env *environment) error {
+	settings := alerts.Alert{Title: "Preview"}
 	if x.Name != "" {
-		a, _, err := c.alert(ctx, x.Name)
+		a, err := env.alert(ctx, x.Name)
 		if err != nil {
 			return err
 		}
-		settings = a.alertSettings
+		settings = a
 	}
-	x.apply(&settings)
-	if err := settings.check(); err != nil {
+	if err := x.apply(&settings); err != nil {
 		return err
 	}
 	settings.Channels = nil // they need not exist yet
-	body, err := json.Marshal(settings)
-	if err != nil {
-		return err
-	}
 	var result struct {
 		From, To time.Time
 		Warnings []string
@@ -339,16 +291,12 @@ func (x *alertPreview) Run(ctx context.Context, c *adminConsole) error {
 			Text string
 		}
 	}
-	answer, err := c.call(ctx, http.MethodPost, alertPath(cmp.Or(x.Name, "preview"), "/preview"), nil, body, &result)
-	if err != nil {
+	if done, err := x.ask(ctx, env, client.Request{Method: http.MethodPost, Path: alertPath(cmp.Or(x.Name, "preview"), "/preview"), Body: alertBody(settings)}, &result); done {
 		return err
 	}
-	if x.JSON {
-		return c.show(answer)
-	}
-	c.warn(result.Warnings)
+	env.warn(result.Warnings)
 	days := int64(result.To.Sub(result.From).Round(24*time.Hour) / (24 * time.Hour))
-	_, _ = fmt.Fprintf(c.Stdout, "It would have fired %s in the last %s.\n", countOf(int64(len(result.Fired)), "time"), countOf(days, "day"))
+	env.printf("It would have fired %s in the last %s.\n", countOf(int64(len(result.Fired)), "time"), countOf(days, "day"))
 	if len(result.Fired) == 0 {
 		return nil
 	}
@@ -360,8 +308,8 @@ func (x *alertPreview) Run(ctx context.Context, c *adminConsole) error {
 		}
 		rows = append(rows, []string{incident.From.Format(time.DateTime), end, inOneLine(incident.Text)})
 	}
-	_, _ = fmt.Fprintln(c.Stdout)
-	return c.table(rows)
+	env.printf("\n")
+	return env.table(rows)
 }
 
 type alertTest struct {
@@ -369,8 +317,8 @@ type alertTest struct {
 }
 
 // Run implements the command.
-func (x *alertTest) Run(ctx context.Context, c *adminConsole) error {
-	a, _, err := c.alert(ctx, x.Name)
+func (x *alertTest) Run(ctx context.Context, env *environment) error {
+	a, err := env.alert(ctx, x.Name)
 	if err != nil {
 		return err
 	}
@@ -378,7 +326,7 @@ func (x *alertTest) Run(ctx context.Context, c *adminConsole) error {
 		return fmt.Errorf("the alert has no channels; add one: spoor alert put %s --channel NAME", render.Printable(x.Name))
 	}
 	for _, channel := range a.Channels {
-		if err := c.testChannel(ctx, channel); err != nil {
+		if err := env.testChannel(ctx, channel); err != nil {
 			return err
 		}
 	}
@@ -396,12 +344,12 @@ func (alertMute) Help() string {
 }
 
 // Run implements the command.
-func (x *alertMute) Run(ctx context.Context, c *adminConsole) error {
+func (x *alertMute) Run(ctx context.Context, env *environment) error {
 	if x.Time <= 0 {
 		return usageError{errors.New("the time must be positive, such as 2h; to end it, run spoor alert unmute")}
 	}
 	until := time.Now().Add(x.Time).UTC().Truncate(time.Second)
-	return c.muteAlert(ctx, x.Name, until, "Muted until "+until.Format(time.DateTime)+" UTC.")
+	return env.muteAlert(ctx, x.Name, until, "Muted until "+until.Format(time.DateTime)+" UTC.")
 }
 
 type alertUnmute struct {
@@ -409,21 +357,20 @@ type alertUnmute struct {
 }
 
 // Run implements the command.
-func (x *alertUnmute) Run(ctx context.Context, c *adminConsole) error {
-	return c.muteAlert(ctx, x.Name, time.Time{}, "No longer muted.")
+func (x *alertUnmute) Run(ctx context.Context, env *environment) error {
+	return env.muteAlert(ctx, x.Name, time.Time{}, "No longer muted.")
 }
 
-func (c *adminConsole) muteAlert(ctx context.Context, name string, until time.Time, done string) error {
-	a, _, err := c.alert(ctx, name)
+func (env *environment) muteAlert(ctx context.Context, name string, until time.Time, done string) error {
+	a, err := env.alert(ctx, name)
 	if err != nil {
 		return err
 	}
-	a.Muted = until
-	if err := c.putAlert(ctx, name, a.alertSettings); err != nil {
+	a.MutedUntil = until
+	if err := env.putAlert(ctx, name, a); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(c.Stdout, done)
-	return err
+	return env.printf("%s\n", done)
 }
 
 type alertDelete struct {
@@ -431,10 +378,7 @@ type alertDelete struct {
 }
 
 // Run implements the command.
-func (x *alertDelete) Run(ctx context.Context, c *adminConsole) error {
-	if _, err := c.call(ctx, http.MethodDelete, alertPath(x.Name, ""), nil, nil, nil); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(c.Stdout, "Deleted %s.\n", render.Printable(x.Name))
-	return err
+func (x *alertDelete) Run(ctx context.Context, env *environment) error {
+	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: alertPath(x.Name, "")},
+		"Deleted %s.\n", render.Printable(x.Name))
 }

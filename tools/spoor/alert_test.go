@@ -21,6 +21,9 @@ func TestAlertsAreLookedAfterFromTheShell(t *testing.T) {
 	require.Regexp(t, `stop: (ok|unknown)\n`, s.spoor(exitDone, "", "alert", "show", "stop"))
 	require.Contains(t, s.spoor(exitDone, "", "alert", "preview", "stop", "--below", "1"), `no event is named "buy"`)
 	require.Regexp(t, `team +slack +chat.example +stop`, s.spoor(exitDone, "", "channel", "list"))
+	s.spoor(exitDone, "", "alert", "put", "stop", "--above", "0")
+	s.spoor(exitDone, "", "alert", "mute", "stop") // keeps a limit of 0
+	require.Contains(t, s.spoor(exitDone, "", "alert", "show", "stop"), "Fires when it is above 0.")
 	s.spoor(exitDone, "", "alert", "delete", "stop")
 	s.spoor(exitDone, "", "channel", "delete", "team")
 }

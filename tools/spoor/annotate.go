@@ -2,10 +2,10 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"strings"
+
+	"spoor/tools/internal/client"
 )
 
 type annotateCmd struct {
@@ -21,15 +21,11 @@ func (annotateCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *annotateCmd) Run(ctx context.Context, c *adminConsole) error {
+func (x *annotateCmd) Run(ctx context.Context, env *environment) error {
 	var added struct{ ID, At, Text string }
-	body, err := json.Marshal(map[string]string{"text": strings.TrimSpace(x.Text), "at": x.At})
-	if err != nil {
+	body := map[string]string{"text": strings.TrimSpace(x.Text), "at": x.At}
+	if err := env.call(ctx, client.Request{Method: http.MethodPost, Path: "/api/annotations", Body: body}, &added); err != nil {
 		return err
 	}
-	if _, err := c.call(ctx, http.MethodPost, "/api/annotations", nil, body, &added); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(c.Stdout, "Added %q at %s.\n", added.Text, added.At)
-	return err
+	return env.printf("Added %q at %s.\n", added.Text, added.At)
 }

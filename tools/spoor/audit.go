@@ -8,15 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	enginelog "spoor/engine/audit"
 	"spoor/server/core/audit"
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -40,14 +39,9 @@ type auditFilter struct {
 }
 
 func (f *auditFilter) args() url.Values {
-	args := url.Values{}
-	for name, value := range map[string]string{
+	args := nonEmpty(map[string]string{
 		"from": f.Since, "to": f.Until, "actor": f.Actor, "action": f.Action, "object": f.Object, "user": f.User, "outcome": f.Outcome,
-	} {
-		if value != "" {
-			args.Set(name, value)
-		}
-	}
+	})
 	if f.Users {
 		args.Set("users", "1")
 	}
@@ -63,10 +57,10 @@ type auditPage struct {
 }
 
 // eachAuditPage calls f with all pages. next is the parameter that continues a search.
-func eachAuditPage(ctx context.Context, c *adminConsole, args url.Values, next string, f func(*auditPage) (more bool, err error)) error {
+func eachAuditPage(ctx context.Context, env *environment, args url.Values, next string, f func(*auditPage) (more bool, err error)) error {
 	for {
 		var page auditPage
-		if _, err := c.call(ctx, http.MethodGet, "/api/audit", args, nil, &page); err != nil {
+		if err := env.call(ctx, client.Request{Path: "/api/audit", Args: args}, &page); err != nil {
 			return err
 		}
 		more, err := f(&page)
@@ -90,16 +84,14 @@ func (auditList) Help() string {
 }
 
 // Run implements the command.
-func (x *auditList) Run(ctx context.Context, c *adminConsole) error {
+func (x *auditList) Run(ctx context.Context, env *environment) error {
 	args, left := x.args(), x.Limit
 	args.Set("limit", strconv.Itoa(max(1, min(left, audit.MaxPage))))
 	rows := [][]string{{"TIME", "WHO", "ACTION", "WHAT", "FROM", "RESULT"}}
-	err := eachAuditPage(ctx, c, args, "before", func(page *auditPage) (bool, error) {
+	err := eachAuditPage(ctx, env, args, "before", func(page *auditPage) (bool, error) {
 		for _, line := range page.Records[:min(len(page.Records), left)] {
 			if x.JSON {
-				if _, err := fmt.Fprintf(c.Stdout, "%s\n", line); err != nil {
-					return false, err
-				}
+				env.printf("%s\n", line)
 				continue
 			}
 			var r audit.Record
@@ -114,11 +106,7 @@ func (x *auditList) Run(ctx context.Context, c *adminConsole) error {
 	if err != nil || x.JSON {
 		return err
 	}
-	if len(rows) == 1 {
-		_, err := fmt.Fprintln(c.Stdout, "No records match.")
-		return err
-	}
-	return c.table(rows)
+	return env.list(rows, "No records match.")
 }
 
 func auditRow(r *audit.Record, page *auditPage) []string {
@@ -148,23 +136,23 @@ func (auditExport) Help() string {
 }
 
 // Run implements the command.
-func (x *auditExport) Run(ctx context.Context, c *adminConsole) error {
-	out := bufio.NewWriter(c.Stdout)
+func (x *auditExport) Run(ctx context.Context, env *environment) error {
+	out := bufio.NewWriter(env.Stdout)
 	args := x.args()
 	if x.Users {
 		return errors.New("--users: exports contain records as they are stored; use spoor audit list --users")
 	}
-	err := eachAuditRecord(ctx, c, args, func(line []byte) error {
+	err := eachAuditRecord(ctx, env, args, func(line []byte) error {
 		_, err := fmt.Fprintf(out, "%s\n", line)
 		return err
 	})
 	return errors.Join(err, out.Flush())
 }
 
-func eachAuditRecord(ctx context.Context, c *adminConsole, args url.Values, f func(line []byte) error) error {
+func eachAuditRecord(ctx context.Context, env *environment, args url.Values, f func(line []byte) error) error {
 	args.Set("after", "0")
 	args.Set("limit", strconv.Itoa(audit.MaxPage))
-	return eachAuditPage(ctx, c, args, "after", func(page *auditPage) (bool, error) {
+	return eachAuditPage(ctx, env, args, "after", func(page *auditPage) (bool, error) {
 		for _, line := range page.Records {
 			if err := f(line); err != nil {
 				return false, err
@@ -188,7 +176,7 @@ func (auditVerify) Help() string {
 var errExpectedMissing = errors.New("the expected record is missing: records were removed from the end, or the log was replaced")
 
 // Run implements the command.
-func (x *auditVerify) Run(ctx context.Context, c *adminConsole) error {
+func (x *auditVerify) Run(ctx context.Context, env *environment) error {
 	expected, hash, _ := strings.Cut(x.Expect, ":")
 	number, err := strconv.ParseUint(cmp.Or(expected, "0"), 10, 64)
 	if err != nil || x.Expect != "" && len(hash) != 2*len(enginelog.Hash{}) {
@@ -208,9 +196,9 @@ func (x *auditVerify) Run(ctx context.Context, c *adminConsole) error {
 		return nil
 	}
 	if x.File == "" {
-		err = eachAuditRecord(ctx, c, url.Values{}, check)
+		err = eachAuditRecord(ctx, env, url.Values{}, check)
 	} else {
-		err = eachLineOf(c, x.File, check)
+		err = eachLineOf(env, x.File, check)
 	}
 	if err != nil {
 		return err
@@ -227,19 +215,15 @@ func (x *auditVerify) Run(ctx context.Context, c *adminConsole) error {
 	if !found {
 		return errExpectedMissing
 	}
-	return printVerified(c.Stdout, v)
+	return printVerified(env.Stdout, v)
 }
 
-func eachLineOf(c *adminConsole, file string, f func(line []byte) error) error {
-	in := c.Stdin
-	if file != "-" {
-		opened, err := os.Open(file)
-		if err != nil {
-			return err
-		}
-		defer opened.Close()
-		in = opened
+func eachLineOf(env *environment, file string, f func(line []byte) error) error {
+	in, err := env.input(file)
+	if err != nil {
+		return err
 	}
+	defer in.Close()
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 4*enginelog.MaxRecordBytes)
 	for lines.Scan() {

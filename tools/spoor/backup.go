@@ -40,13 +40,13 @@ func (backupCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *backupCmd) Run(ctx context.Context, env *environment, g *globals) error {
+func (c *backupCmd) Run(ctx context.Context, env *environment) error {
 	told, hide := shareBar(env)
 	report, err := &datadir.BackupReport{}, error(nil)
 	if c.Data != "" {
 		report, err = c.backUpStopped(ctx, env, told)
 	} else {
-		err = operate(ctx, g, "/api/admin/backup", map[string]string{"name": c.To}, told, report)
+		err = operate(ctx, env, "/api/admin/backup", map[string]string{"name": c.To}, told, report)
 	}
 	hide()
 	if err != nil {
@@ -55,9 +55,9 @@ func (c *backupCmd) Run(ctx context.Context, env *environment, g *globals) error
 	if c.JSON {
 		return json.NewEncoder(env.Stdout).Encode(report)
 	}
-	_, err = fmt.Fprintf(env.Stdout, "Backup %s: %s\n", c.To, describeBackup(&report.BackupReport))
+	env.printf("Backup %s: %s\n", c.To, describeBackup(&report.BackupReport))
 	for _, project := range slices.Sorted(maps.Keys(report.Projects)) {
-		_, err = fmt.Fprintf(env.Stdout, "  with project %s: %s\n", project, describeBackup(report.Projects[project]))
+		env.printf("  with project %s: %s\n", project, describeBackup(report.Projects[project]))
 	}
 	return err
 }
@@ -84,7 +84,7 @@ func stoppedNode(env *environment, fsys vfs.FS, dir, nodeID string, level slog.L
 	return datadir.Options{
 		FS: fsys, Dir: dir, NodeID: nodeID, Logger: slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: level})),
 		OnFatal: func(err error) {
-			_, _ = fmt.Fprintln(env.Stderr, "spoor:", err)
+			env.notef("spoor: %v\n", err)
 			os.Exit(exitFailed)
 		},
 	}
@@ -147,12 +147,12 @@ func (c *restoreCmd) Run(ctx context.Context, env *environment) error {
 		err = json.NewEncoder(env.Stdout).Encode(report)
 	} else {
 		for _, project := range slices.Sorted(maps.Keys(report.Projects)) {
-			fmt.Fprintf(env.Stdout, "Project %s: %s\n", project, report.Projects[project])
+			env.printf("Project %s: %s\n", project, report.Projects[project])
 		}
-		_, err = fmt.Fprintf(env.Stdout, "%s Start the server: spoor serve --data %s%s\n", report, c.Data, nodeFlag(c.NodeID))
+		env.printf("%s Start the server: spoor serve --data %s%s\n", report, c.Data, nodeFlag(c.NodeID))
 	}
 	for _, project := range report.Missing {
-		fmt.Fprintf(env.Stderr, "%s. It starts empty, unless you first restore another backup of it with --data %s\n",
+		env.notef("%s. It starts empty, unless you first restore another backup of it with --data %s\n",
 			lacksProject(project), filepath.Join(c.Data, datadir.ProjectsDir, project))
 	}
 	return err
@@ -200,7 +200,7 @@ func (c *restoreCmd) restore(ctx context.Context, env *environment, backupDir st
 	}
 	report.Deletions, err = c.repeatDeletions(ctx, env, backupDir)
 	if errors.Is(err, datadir.ErrOtherServer) && c.project != "" && c.Deletions == "" {
-		_, err = fmt.Fprintf(env.Stderr, "WARNING: the journal of deletions in %s is that of a later project with the same name. Users who were deleted from project %s after the backup are back: delete them again.\n", backupDir, c.project)
+		env.notef("WARNING: the journal of deletions in %s is that of a later project with the same name. Users who were deleted from project %s after the backup are back: delete them again.\n", backupDir, c.project)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the data is restored, but without the deletions since the backup, so do not use it: %w", err)
@@ -218,8 +218,8 @@ func (c *restoreCmd) repeatDeletions(ctx context.Context, env *environment, back
 			if c.project != "" {
 				flag = "--project-deletions"
 			}
-			_, err := fmt.Fprintf(env.Stderr, "There is no journal of deletions in %s. Users who were deleted after the backup are back: restore again with %s, or delete them again.\n", filepath.Dir(name), flag)
-			return nil, err
+			env.notef("There is no journal of deletions in %s. Users who were deleted after the backup are back: restore again with %s, or delete them again.\n", filepath.Dir(name), flag)
+			return nil, nil
 		}
 	}
 	beside, err := c.open(ctx, filepath.Dir(name))

@@ -18,7 +18,9 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
+	"crypto/tls"
 	"spoor/bench/ingest"
+	"spoor/bench/process"
 	"spoor/bench/questions"
 	"spoor/engine/query"
 	"spoor/engine/query/parser"
@@ -129,7 +131,7 @@ func (ingestCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *ingestCmd) Run(ctx context.Context, env *environment, g *globals) error {
+func (c *ingestCmd) Run(ctx context.Context, env *environment) error {
 	config := ingest.Config{
 		Workload: ingest.Workload{
 			Config: workload.Config{Events: c.Events, Seed: c.Seed, Days: c.Days},
@@ -137,10 +139,14 @@ func (c *ingestCmd) Run(ctx context.Context, env *environment, g *globals) error
 		},
 		From: c.From, Batch: c.Batch, Rate: c.Rate, Connections: c.Connections, CrashEvents: c.CrashEvents, Dir: c.Dir,
 		Args:    []string{"--memory", c.Memory.String(), "--max-connections", strconv.Itoa(2 * ingest.MaxConnections)},
-		Profile: c.Profile, Key: g.Key,
+		Profile: c.Profile,
 	}
 	if c.Remote {
-		config.Server = g.Server
+		authorities, err := env.authorities()
+		if err != nil {
+			return err
+		}
+		config.Remote = process.Client{URL: strings.TrimRight(env.Server, "/"), Key: env.Key, TLS: &tls.Config{RootCAs: authorities}}
 	} else {
 		binary, err := os.Executable()
 		if err != nil {
@@ -149,7 +155,7 @@ func (c *ingestCmd) Run(ctx context.Context, env *environment, g *globals) error
 		config.Binary = binary
 	}
 	if env.StderrTerminal {
-		config.Progress = func(step string) { _, _ = fmt.Fprintln(env.Stderr, step+" ...") }
+		config.Progress = func(step string) { env.notef("%s\n", step+" ...") }
 	}
 	r, err := ingest.Run(ctx, config)
 	if err != nil {

@@ -43,7 +43,7 @@ func (c *benchDashboardsCmd) Run(ctx context.Context, env *environment) error {
 	}
 	r, err := dashboards.Run(ctx, dashboards.Config{
 		Events: c.Events, Seed: c.Seed, Rate: c.Rate, Viewers: c.Viewers, Metrics: c.Metrics, Duration: c.Duration, Dir: c.Dir,
-		Binary: binary, Args: args, Progress: func(step string) { _, _ = fmt.Fprintln(env.Stderr, step+" ...") },
+		Binary: binary, Args: args, Progress: func(step string) { env.notef("%s\n", step+" ...") },
 	})
 	if err != nil {
 		return fmt.Errorf("bench dashboards: %w", err)

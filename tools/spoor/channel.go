@@ -3,12 +3,13 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
 
+	"spoor/server/delivery/channels"
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -39,50 +40,37 @@ func (channelPut) Help() string {
 }
 
 // Run implements the command.
-func (x *channelPut) Run(ctx context.Context, c *adminConsole) error {
-	settings := map[string]any{"type": x.Type}
-	if x.URL != "" {
-		settings["url"] = x.URL
-	}
-	if x.To != nil {
-		settings["to"] = x.To
-	}
-	if x.Secret != "" {
-		settings["secret"] = x.Secret
-	}
-	body, err := json.Marshal(settings)
-	if err != nil {
-		return err
-	}
-	if _, err := c.call(ctx, http.MethodPut, channelPath(x.Name, ""), nil, body, nil); err != nil {
+func (x *channelPut) Run(ctx context.Context, env *environment) error {
+	settings := struct {
+		Type   string   `json:"type"`
+		URL    string   `json:"url,omitzero"`
+		To     []string `json:"to,omitzero"`
+		Secret string   `json:"secret,omitzero"`
+	}{x.Type, x.URL, x.To, x.Secret}
+	if err := env.call(ctx, client.Request{Method: http.MethodPut, Path: channelPath(x.Name, ""), Body: settings}, nil); err != nil {
 		return err
 	}
 	name := render.Printable(x.Name)
-	_, err = fmt.Fprintf(c.Stdout, "Saved %s. Check that messages arrive: spoor channel test %s\n", name, name)
-	return err
+	return env.printf("Saved %s. Check that messages arrive: spoor channel test %s\n", name, name)
 }
 
 type channelList struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *channelList) Run(ctx context.Context, c *adminConsole) error {
-	var all struct {
-		Channels []struct {
-			Name, Type, Host    string
-			To, Alerts, Reports []string
-		}
+func (x *channelList) Run(ctx context.Context, env *environment) error {
+	var all struct{ Channels []channels.Status }
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/channels"}, &all); done {
+		return err
 	}
-	return c.list(ctx, "/api/channels", x.JSON, &all, "No channels. Create one: spoor channel put team --type slack --url https://hooks.slack.com/services/...", func() [][]string {
-		rows := [][]string{{"NAME", "TYPE", "TO", "USED BY"}}
-		for _, channel := range all.Channels {
-			to := cmp.Or(strings.Join(channel.To, ", "), channel.Host, "-")
-			uses := cmp.Or(strings.Join(append(channel.Alerts, channel.Reports...), ", "), "-")
-			rows = append(rows, []string{channel.Name, channel.Type, to, uses})
-		}
-		return rows
-	})
+	rows := [][]string{{"NAME", "TYPE", "TO", "USED BY"}}
+	for _, channel := range all.Channels {
+		to := cmp.Or(strings.Join(channel.To, ", "), channel.Host, "-")
+		uses := cmp.Or(strings.Join(append(channel.Used, channel.Reports...), ", "), "-")
+		rows = append(rows, []string{channel.Name, channel.Type, to, uses})
+	}
+	return env.list(rows, "No channels. Create one: spoor channel put team --type slack --url https://hooks.slack.com/services/...")
 }
 
 type channelTest struct {
@@ -90,16 +78,15 @@ type channelTest struct {
 }
 
 // Run implements the command.
-func (x *channelTest) Run(ctx context.Context, c *adminConsole) error {
-	return c.testChannel(ctx, x.Name)
+func (x *channelTest) Run(ctx context.Context, env *environment) error {
+	return env.testChannel(ctx, x.Name)
 }
 
-func (c *adminConsole) testChannel(ctx context.Context, name string) error {
-	if _, err := c.call(ctx, http.MethodPost, channelPath(name, "/test"), nil, nil, nil); err != nil {
+func (env *environment) testChannel(ctx context.Context, name string) error {
+	if err := env.call(ctx, client.Request{Method: http.MethodPost, Path: channelPath(name, "/test")}, nil); err != nil {
 		return fmt.Errorf("%s: %w", render.Printable(name), err)
 	}
-	_, err := fmt.Fprintf(c.Stdout, "The test message arrived at %s.\n", render.Printable(name))
-	return err
+	return env.printf("The test message arrived at %s.\n", render.Printable(name))
 }
 
 type channelDelete struct {
@@ -107,10 +94,7 @@ type channelDelete struct {
 }
 
 // Run implements the command.
-func (x *channelDelete) Run(ctx context.Context, c *adminConsole) error {
-	if _, err := c.call(ctx, http.MethodDelete, channelPath(x.Name, ""), nil, nil, nil); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(c.Stdout, "Deleted %s.\n", render.Printable(x.Name))
-	return err
+func (x *channelDelete) Run(ctx context.Context, env *environment) error {
+	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: channelPath(x.Name, "")},
+		"Deleted %s.\n", render.Printable(x.Name))
 }

@@ -1,19 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
 	"strconv"
-	"text/tabwriter"
 	"time"
 
 	"spoor/cluster/datadir"
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -64,18 +64,10 @@ type status struct {
 	Nodes           []clusterMember
 }
 
-// draw prints the cluster status as a table.
-func draw(out io.Writer, s *status) error {
-	leader := s.Leader
-	if leader == "" {
-		leader = "nobody"
-	}
-	if _, err := fmt.Fprintf(out, "Cluster %s: leader %s, term %d.\n\n", render.Printable(s.Cluster),
-		render.Printable(leader), s.Term); err != nil {
-		return err
-	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "NODE\tSTATE\tVOTE\tAPPLIED\tLAG\tLAST SEEN\tHTTP\tRAFT\tVERSION")
+// drawCluster prints the cluster status as a table.
+func drawCluster(env *environment, s *status) error {
+	env.printf("Cluster %s: leader %s, term %d.\n\n", render.Printable(s.Cluster), render.Printable(cmp.Or(s.Leader, "nobody")), s.Term)
+	rows := [][]string{{"NODE", "STATE", "VOTE", "APPLIED", "LAG", "LAST SEEN", "HTTP", "RAFT", "VERSION"}}
 	for _, n := range s.Nodes {
 		vote, heard := "no", "never"
 		if n.Voter {
@@ -89,16 +81,13 @@ func draw(out io.Writer, s *status) error {
 		case n.Silent != nil:
 			heard = strconv.FormatFloat(*n.Silent, 'f', 1, 64) + "s ago"
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", render.Printable(n.ID), render.Printable(n.State),
-			vote,
-			render.Count(int64(n.Applied)), render.Count(int64(n.Lag)), heard, render.Printable(n.HTTP),
-			render.Printable(n.Address), render.Printable(n.Version))
+		rows = append(rows, []string{n.ID, n.State, vote, render.Count(int64(n.Applied)), render.Count(int64(n.Lag)), heard, n.HTTP, n.Address, n.Version})
 	}
-	return w.Flush()
+	return env.table(rows)
 }
 
 type statusCmd struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -111,22 +100,16 @@ func (statusCmd) Help() string {
 var errUnhealthy = errors.New("the cluster is unhealthy; see the table above")
 
 // Run implements the command.
-func (x *statusCmd) Run(ctx context.Context, c *clusterConsole) error {
-	var s status
-	answer, err := c.call(ctx, http.MethodGet, "/api/cluster", nil, nil, &s)
-	if err != nil {
+func (x *statusCmd) Run(ctx context.Context, env *environment) error {
+	var s withJSON[status]
+	if err := env.call(ctx, client.Request{Path: "/api/cluster"}, &s); err != nil {
 		return err
 	}
-	if x.JSON {
-		err = c.show(answer)
-	} else {
-		err = draw(c.Stdout, &s)
-	}
-	if err != nil {
+	if err := x.print(env, s.JSON, func() error { return drawCluster(env, &s.Value) }); err != nil {
 		return err
 	}
-	unhealthy := s.Leader == ""
-	for _, n := range s.Nodes {
+	unhealthy := s.Value.Leader == ""
+	for _, n := range s.Value.Nodes {
 		unhealthy = unhealthy || n.State == "stalled" || n.State == "unreachable"
 	}
 	if unhealthy {
@@ -136,8 +119,8 @@ func (x *statusCmd) Run(ctx context.Context, c *clusterConsole) error {
 }
 
 type tokenCmd struct {
-	For  time.Duration `help:"How long the token is valid." default:"1h" placeholder:"TIME"`
-	JSON bool          `help:"Print the response as JSON." name:"json"`
+	For time.Duration `help:"How long the token is valid." default:"1h" placeholder:"TIME"`
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -148,42 +131,18 @@ func (tokenCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *tokenCmd) Run(ctx context.Context, c *clusterConsole) error {
+func (x *tokenCmd) Run(ctx context.Context, env *environment) error {
 	var t struct{ Token string }
-	answer, err := c.call(ctx, http.MethodPost, "/api/cluster/token", nil,
-		map[string]int{"seconds": int(x.For / time.Second)}, &t)
-	if err != nil || x.JSON {
-		if err == nil {
-			err = c.show(answer)
-		}
+	body := map[string]int{"seconds": int(x.For / time.Second)}
+	if done, err := x.ask(ctx, env, client.Request{Method: http.MethodPost, Path: "/api/cluster/token", Body: body}, &t); done {
 		return err
 	}
-	_, err = fmt.Fprintln(c.Stdout, t.Token)
-	return err
-}
-
-// changeFlags are shared by the commands that change the cluster.
-type changeFlags struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
-}
-
-func (f *changeFlags) send(ctx context.Context, c *clusterConsole, method, path string, args url.Values, body any,
-	done func() string,
-) error {
-	answer, err := c.call(ctx, method, path, args, body, nil)
-	if err != nil {
-		return err
-	}
-	if f.JSON {
-		return c.show(answer)
-	}
-	_, err = fmt.Fprintln(c.Stdout, done())
-	return err
+	return env.printf("%s\n", t.Token)
 }
 
 type transferCmd struct {
 	To string `arg:"" optional:"" help:"New leader; by default the most up-to-date node." placeholder:"NODE"`
-	changeFlags
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -192,16 +151,16 @@ func (transferCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *transferCmd) Run(ctx context.Context, c *clusterConsole) error {
-	return x.send(ctx, c, http.MethodPost, "/api/cluster/transfer", nil, map[string]string{"to": x.To},
-		func() string { return "Leadership transferred." })
+func (x *transferCmd) Run(ctx context.Context, env *environment) error {
+	request := client.Request{Method: http.MethodPost, Path: "/api/cluster/transfer", Body: map[string]string{"to": x.To}}
+	return x.do(ctx, env, request, "Leadership transferred.")
 }
 
 func nodePath(id, what string) string { return "/api/cluster/nodes/" + url.PathEscape(id) + what }
 
 type promoteCmd struct {
 	Node string `arg:"" help:"Name of the node." placeholder:"NODE"`
-	JSON bool   `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -210,26 +169,21 @@ func (promoteCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *promoteCmd) Run(ctx context.Context, c *clusterConsole) error {
+func (x *promoteCmd) Run(ctx context.Context, env *environment) error {
 	var v struct{ Voter bool }
-	answer, err := c.call(ctx, http.MethodPost, nodePath(x.Node, "/promote"), nil, nil, &v)
-	if err != nil {
+	if done, err := x.ask(ctx, env, client.Request{Method: http.MethodPost, Path: nodePath(x.Node, "/promote")}, &v); done {
 		return err
-	}
-	if x.JSON {
-		return c.show(answer)
 	}
 	text := x.Node + " has a vote."
 	if !v.Voter {
 		text = x.Node + " becomes a voter as soon as it has caught up."
 	}
-	_, err = fmt.Fprintln(c.Stdout, text)
-	return err
+	return env.printf("%s\n", text)
 }
 
 type demoteCmd struct {
 	Node string `arg:"" help:"Name of the node." placeholder:"NODE"`
-	changeFlags
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -239,15 +193,14 @@ func (demoteCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *demoteCmd) Run(ctx context.Context, c *clusterConsole) error {
-	return x.send(ctx, c, http.MethodPost, nodePath(x.Node, "/demote"), nil, nil,
-		func() string { return x.Node + " is now a learner." })
+func (x *demoteCmd) Run(ctx context.Context, env *environment) error {
+	return x.do(ctx, env, client.Request{Method: http.MethodPost, Path: nodePath(x.Node, "/demote")}, x.Node+" is now a learner.")
 }
 
 type removeCmd struct {
 	Node  string `arg:"" help:"Name of the node." placeholder:"NODE"`
 	Force bool   `help:"Remove it even if the remaining nodes could lose their majority."`
-	changeFlags
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -257,14 +210,12 @@ func (removeCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *removeCmd) Run(ctx context.Context, c *clusterConsole) error {
-	var args url.Values
+func (x *removeCmd) Run(ctx context.Context, env *environment) error {
+	request := client.Request{Method: http.MethodDelete, Path: nodePath(x.Node, "")}
 	if x.Force {
-		args = url.Values{"force": {"1"}}
+		request.Args = url.Values{"force": {"1"}}
 	}
-	return x.send(ctx, c, http.MethodDelete, nodePath(x.Node, ""), args, nil, func() string {
-		return x.Node + " is removed. Stop it; its name cannot be used again."
-	})
+	return x.do(ctx, env, request, x.Node+" is removed. Stop it; its name cannot be used again.")
 }
 
 type recoverCmd struct {
@@ -284,15 +235,13 @@ func (recoverCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *recoverCmd) Run(ctx context.Context, c *clusterConsole) error {
+func (x *recoverCmd) Run(ctx context.Context, env *environment) error {
 	if !x.Yes {
-		if _, err := fmt.Fprintf(c.Stdout, `This starts a new cluster from node %s, using %s.
+		env.printf(`This starts a new cluster from node %s, using %s.
 Events that other nodes acknowledged and this node never received are LOST. Nodes of the old cluster cannot rejoin.
 Continue only if more than half of them are gone for good. Type the name of the node to continue: `, x.NodeID,
-			x.Data); err != nil {
-			return err
-		}
-		answer, err := readAnswer(c.Stdin)
+			x.Data)
+		answer, err := readAnswer(env.Stdin)
 		if err != nil {
 			return err
 		}
@@ -319,8 +268,7 @@ Continue only if more than half of them are gone for good. Type the name of the 
 		}
 	}
 	if x.JSON {
-		return json.NewEncoder(c.Stdout).Encode(r)
+		return json.NewEncoder(env.Stdout).Encode(r)
 	}
-	_, err = fmt.Fprintf(c.Stdout, "Node %s is now a cluster of its own, up to log entry %d (%s entries came from its log only).\n", x.NodeID, r.Index, render.Count(int64(r.Applied)))
-	return err
+	return env.printf("Node %s is now a cluster of its own, up to log entry %d (%s entries came from its log only).\n", x.NodeID, r.Index, render.Count(int64(r.Applied)))
 }

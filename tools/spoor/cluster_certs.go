@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -53,7 +52,7 @@ func (x *certsCmd) Run(env *environment) error {
 		return err
 	}
 	if created {
-		_, _ = fmt.Fprintf(env.Stdout, "Created an authority: %s\n", filepath.Join(x.Dir, "ca.pem"))
+		env.printf("Created an authority: %s\n", filepath.Join(x.Dir, "ca.pem"))
 	}
 	for i, node := range x.Nodes {
 		_, err := os.Stat(filepath.Join(x.Dir, node+".pem"))
@@ -66,15 +65,14 @@ func (x *certsCmd) Run(env *environment) error {
 		if err != nil {
 			return err
 		}
-		_, _ = fmt.Fprintf(env.Stdout, "%s the certificate of %s, valid until %s: %s\n", verb, node,
+		env.printf("%s the certificate of %s, valid until %s: %s\n", verb, node,
 			cert.NotAfter.Format(time.DateOnly), filepath.Join(x.Dir, node+".pem"))
 	}
 	steps := certsCreated
 	if renewed == len(x.Nodes) {
 		steps = certsRenewed
 	}
-	_, err = fmt.Fprint(env.Stdout, strings.ReplaceAll(steps, "NODE", x.Nodes[0]))
-	return err
+	return env.printf("%s", strings.ReplaceAll(steps, "NODE", x.Nodes[0]))
 }
 
 const (

@@ -21,7 +21,7 @@ func TestCommandsReachAServerWithACertificateOfOnesOwn(t *testing.T) {
 	require.Contains(t, s.spoor(exitFailed, "", "query", "events of any"), "--ca FILE")
 	require.Contains(t, s.spoor(exitFailed, "", "doctor", "--data", dir), "--ca FILE")
 	require.Contains(t, s.spoor(exitDone, "", "doctor", "--ca", file("ca.pem")), "for clients, valid until")
-	require.Contains(t, s.spoor(exitDone, "", "bench", "load", "--duration", "10ms", "--ca", file("ca.pem")), " 0 failed")
+	require.Contains(t, s.spoor(exitDone, "", "bench", "ingest", "--remote", "--events", "100", "--ca", file("ca.pem")), "99 accepted, 1 duplicates, 0 rejected")
 	require.NoError(t, os.Rename(file("n2.key"), file("n1.key")))
 	require.Contains(t, s.spoor(exitFailed, "", "doctor", "--ca", file("ca.pem")), "private key does not match")
 	s.end()

@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"spoor/tools/internal/client"
 )
 
 // three is what a server answers of a cluster; other is the URL of its second node.
@@ -25,16 +23,11 @@ func three(other string) string {
 }
 
 // console asks a server of a test.
-func console(t *testing.T, handle http.HandlerFunc) (*clusterConsole, *bytes.Buffer) {
+func console(t *testing.T, handle http.HandlerFunc) (*environment, *bytes.Buffer) {
 	srv := httptest.NewServer(handle)
 	t.Cleanup(srv.Close)
 	var out bytes.Buffer
-	return &clusterConsole{Stdin: strings.NewReader(""), Stdout: &out, Connect: func(server string, retryFor time.Duration) (*client.Client, error) {
-		if server == "" {
-			server = srv.URL
-		}
-		return client.New(client.Options{Server: server, RetryFor: retryFor})
-	}}, &out
+	return &environment{globals: globals{Server: srv.URL}, Stdin: strings.NewReader(""), Stdout: &out}, &out
 }
 
 func TestTheStatusIsATableAndItsExitCodeTellsWhetherAllIsWell(t *testing.T) {
@@ -108,7 +101,7 @@ func TestChangesSayWhatTheyAsk(t *testing.T) {
 
 func TestARecoveryIsConfirmedByTheNameOfTheNode(t *testing.T) {
 	var out bytes.Buffer
-	c := &clusterConsole{Stdin: strings.NewReader("yes\n"), Stdout: &out}
+	c := &environment{Stdin: strings.NewReader("yes\n"), Stdout: &out}
 	x := &recoverCmd{Data: t.TempDir(), NodeID: "n2"}
 	require.ErrorContains(t, x.Run(context.Background(), c), "nothing was changed")
 	require.Contains(t, out.String(), "LOST")

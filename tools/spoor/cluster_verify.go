@@ -1,24 +1,24 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"spoor/cluster/replicacheck"
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
 type clusterVerifyCmd struct {
-	All  bool `help:"Print all partitions, not only those that differ."`
-	JSON bool `help:"Print the result as JSON." name:"json"`
+	All bool `help:"Print all partitions, not only those that differ."`
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -33,78 +33,67 @@ const verifyPause = 500 * time.Millisecond
 var errUnequal = errors.New("the replicas differ, or not all were checked; see above")
 
 // Run implements the command.
-func (x *clusterVerifyCmd) Run(ctx context.Context, c *clusterConsole) error {
-	var r replicacheck.Report
+func (x *clusterVerifyCmd) Run(ctx context.Context, env *environment) error {
+	request := client.Request{Method: http.MethodPost, Path: "/api/cluster/verify"}
+	var response withJSON[replicacheck.Report]
+	if err := env.call(ctx, request, &response); err != nil {
+		return err
+	}
+	r := &response.Value
 	before := uint64(0)
-	args := url.Values{}
-	for {
-		now := replicacheck.Report{}
-		answer, err := c.call(ctx, http.MethodPost, "/api/cluster/verify", args, nil, &now)
-		if err != nil {
+	if r.Running && r.Last != nil {
+		before = r.Last.Index
+	}
+	request.Args = url.Values{"begin": {"0"}}
+	for r.Running {
+		if err := client.Wait(ctx, verifyPause); err != nil {
 			return err
 		}
-		if r = now; args.Get("begin") == "" && r.Last != nil && r.Running {
-			before = r.Last.Index
-		}
-		args.Set("begin", "0")
-		if !r.Running {
-			if r.Error != "" {
-				return fmt.Errorf("check replicas: %s", r.Error)
-			}
-			if r.Last == nil || r.Last.Index == before {
-				return errors.New("the check was interrupted, for example by a new leader; try again")
-			}
-			if x.JSON {
-				if err := c.show(answer); err != nil {
-					return err
-				}
-			} else if err := drawVerdict(c.Stdout, r.Last, x.All); err != nil {
-				return err
-			}
-			if !r.Last.Equal {
-				return errUnequal
-			}
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(verifyPause):
+		*r = replicacheck.Report{}
+		if err := env.call(ctx, request, &response); err != nil {
+			return err
 		}
 	}
+	if r.Error != "" {
+		return fmt.Errorf("check replicas: %s", r.Error)
+	}
+	if r.Last == nil || r.Last.Index == before {
+		return errors.New("the check was interrupted, for example by a new leader; try again")
+	}
+	err := x.print(env, response.JSON, func() error { return drawVerdict(env, r.Last, x.All) })
+	if err == nil && !r.Last.Equal {
+		return errUnequal
+	}
+	return err
 }
 
 // drawVerdict prints the result of a check.
-func drawVerdict(out io.Writer, v *replicacheck.Verdict, all bool) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+func drawVerdict(env *environment, v *replicacheck.Verdict, all bool) error {
 	var ids []string
-	_, _ = fmt.Fprintln(w, "NODE\tSTATE\tREMARK")
+	nodes := [][]string{{"NODE", "STATE", "REMARK"}}
 	for _, n := range v.Nodes {
 		ids = append(ids, n.ID)
 		remark := n.Error
 		if n.Repair != "" {
 			remark = strings.TrimPrefix(remark+"; "+n.Repair, "; ")
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\n", render.Printable(n.ID), render.Printable(n.State),
-			render.Printable(remark))
+		nodes = append(nodes, []string{n.ID, n.State, remark})
 	}
-	_ = w.Flush()
 	equal, events := 0, int64(0)
-	w = tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	var partitions [][]string
 	for _, p := range v.Partitions {
 		events += p.Events
 		if p.Equal {
 			equal++
 		}
-		if p.Equal && !all {
-			continue
+		if !p.Equal || all {
+			partitions = append(partitions, []string{p.Name, render.Count(p.Events) + " events", sums(&p, ids)})
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%s events\t%s\n", render.Printable(p.Name), render.Count(p.Events), sums(&p, ids))
 	}
-	_ = w.Flush()
-	_, err := fmt.Fprintf(out, "%d of %d partitions match, %s events, at log entry %d.\n", equal, len(v.Partitions),
-		render.Count(events), v.Index)
-	return err
+	if err := errors.Join(env.table(nodes), env.table(partitions)); err != nil {
+		return err
+	}
+	return env.printf("%d of %d partitions match, %s events, at log entry %d.\n", equal, len(v.Partitions), render.Count(events), v.Index)
 }
 
 // sums lists the checksum of each node.
@@ -114,10 +103,7 @@ func sums(p *replicacheck.Partition, ids []string) string {
 	}
 	var out []string
 	for _, id := range slices.Sorted(slices.Values(ids)) {
-		h := p.Hashes[id]
-		if h == "" {
-			h = "none"
-		}
+		h := cmp.Or(p.Hashes[id], "none")
 		out = append(out, render.Printable(id)+" "+render.Printable(h[:min(len(h), 8)]))
 	}
 	return "UNEQUAL: " + strings.Join(out, ", ")

@@ -1,14 +1,14 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"net/http"
 	"slices"
 	"time"
+
+	"spoor/tools/internal/client"
 )
 
 const (
@@ -33,16 +33,16 @@ func (watchCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *watchCmd) Run(ctx context.Context, c *clusterConsole) error {
+func (x *watchCmd) Run(ctx context.Context, env *environment) error {
 	servers := []string{""}
 	for n := 1; ; n++ {
-		s, answer, from, err := c.askAny(ctx, servers)
+		s, from, err := env.askAny(ctx, servers)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err == nil { // next time, try the node that responded first
 			servers = []string{from}
-			for _, m := range s.Nodes {
+			for _, m := range s.Value.Nodes {
 				if m.HTTP != "" && m.HTTP != from {
 					servers = append(servers, m.HTTP)
 				}
@@ -51,76 +51,54 @@ func (x *watchCmd) Run(ctx context.Context, c *clusterConsole) error {
 				servers = append(servers, "")
 			}
 		}
-		if err := x.picture(c, s, answer, err); err != nil {
+		if err := x.picture(env, s, err); err != nil {
 			return err
 		}
 		if n == x.Count {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if client.Wait(ctx, max(x.Every, minWatch)) != nil {
 			return nil
-		case <-time.After(max(x.Every, minWatch)):
 		}
 	}
 }
 
-func (x *watchCmd) picture(c *clusterConsole, s *status, answer json.RawMessage, failed error) error {
-	var out bytes.Buffer
+func (x *watchCmd) picture(env *environment, s *withJSON[status], failed error) error {
 	switch {
 	case x.JSON && failed == nil:
-		if err := json.Compact(&out, answer); err != nil {
-			return fmt.Errorf("the response is not JSON: %w", err)
-		}
-		out.WriteByte('\n')
+		return json.NewEncoder(env.Stdout).Encode(s.JSON)
 	case x.JSON:
-		line, err := json.Marshal(map[string]string{"error": failed.Error()})
-		if err != nil {
-			return err
-		}
-		out.Write(append(line, '\n'))
-	default:
-		if c.Terminal {
-			out.WriteString(clearScreen)
-		}
-		fmt.Fprintln(&out, time.Now().Format(time.TimeOnly))
-		if failed != nil {
-			fmt.Fprintln(&out, "No node responds:", failed)
-		} else if err := draw(&out, s); err != nil {
-			return err
-		}
-		out.WriteByte('\n')
+		return json.NewEncoder(env.Stdout).Encode(map[string]string{"error": failed.Error()})
+	case env.StdoutTerminal:
+		env.printf(clearScreen)
 	}
-	_, err := c.Stdout.Write(out.Bytes())
-	return err
+	env.printf("%s\n", time.Now().Format(time.TimeOnly))
+	if failed != nil {
+		env.printf("No node responds: %v\n", failed)
+	} else if err := drawCluster(env, &s.Value); err != nil {
+		return err
+	}
+	return env.printf("\n")
 }
 
 // askAny tries one server after another; "" is the server that the flags name.
-func (c *clusterConsole) askAny(ctx context.Context,
-	servers []string,
-) (s *status, answer json.RawMessage, from string, err error) {
+func (env *environment) askAny(ctx context.Context, servers []string) (s *withJSON[status], from string, err error) {
 	var errs []error
 	for _, server := range slices.Compact(servers) {
-		answer, err := c.askOne(ctx, server)
+		s, err := env.askOne(ctx, server)
 		if err == nil {
-			s = new(status)
-			err = json.Unmarshal(answer, s)
-		}
-		if err == nil {
-			return s, answer, server, nil
+			return s, server, nil
 		}
 		errs = append(errs, err)
 	}
-	return nil, nil, "", errors.Join(errs...)
+	return nil, "", errors.Join(errs...)
 }
 
-func (c *clusterConsole) askOne(ctx context.Context, server string) (json.RawMessage, error) {
+func (env *environment) askOne(ctx context.Context, server string) (s *withJSON[status], err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	client, err := c.Connect(server, -1)
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close()
-	return client.Call(ctx, http.MethodGet, "/api/cluster", nil, nil)
+	other := env.globals
+	other.Server = cmp.Or(server, env.Server)
+	s = new(withJSON[status])
+	return s, other.callOnce(ctx, client.Request{Path: "/api/cluster"}, s)
 }

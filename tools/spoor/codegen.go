@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"go/token"
-	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/codegen"
 )
 
@@ -49,8 +49,8 @@ Examples:
 }
 
 // Run implements the command.
-func (x *toTypeScript) Run(ctx context.Context, c *adminConsole) error {
-	return x.run(ctx, c, "ts", func(events []*codegen.Event) ([]byte, error) { return codegen.TypeScript(events), nil })
+func (x *toTypeScript) Run(ctx context.Context, env *environment) error {
+	return x.run(ctx, env, "ts", func(events []*codegen.Event) ([]byte, error) { return codegen.TypeScript(events), nil })
 }
 
 type toGo struct {
@@ -69,20 +69,20 @@ Examples:
 }
 
 // Run implements the command.
-func (x *toGo) Run(ctx context.Context, c *adminConsole) error {
+func (x *toGo) Run(ctx context.Context, env *environment) error {
 	if !token.IsIdentifier(x.Package) || x.Package == "_" {
 		return fmt.Errorf("--package: %q is not a valid package name", x.Package)
 	}
-	return x.run(ctx, c, "go", func(events []*codegen.Event) ([]byte, error) { return codegen.Go(events, x.Package) })
+	return x.run(ctx, env, "go", func(events []*codegen.Event) ([]byte, error) { return codegen.Go(events, x.Package) })
 }
 
-func (s *schemaSource) run(ctx context.Context, c *adminConsole, language string,
+func (s *schemaSource) run(ctx context.Context, env *environment, language string,
 	write func([]*codegen.Event) ([]byte, error),
 ) error {
 	if s.Check && s.Out == "" {
 		return errors.New("--check needs --out FILE, the file to check")
 	}
-	events, err := s.events(ctx, c)
+	events, err := s.events(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (s *schemaSource) run(ctx context.Context, c *adminConsole, language string
 	case s.Check:
 		return s.check(text, language)
 	case s.Out == "":
-		_, err = c.Stdout.Write(text)
+		_, err = env.Stdout.Write(text)
 		return err
 	}
 	// Write and rename: a build may read the file at the same time.
@@ -125,14 +125,14 @@ func (s *schemaSource) check(text []byte, language string) error {
 }
 
 // events returns the selected events, sorted by name.
-func (s *schemaSource) events(ctx context.Context, c *adminConsole) (events []*codegen.Event, err error) {
+func (s *schemaSource) events(ctx context.Context, env *environment) (events []*codegen.Event, err error) {
 	if s.From != "" {
 		if len(s.Pin) > 0 {
 			return nil, errors.New("--pin works only with schemas from a server; a file has one version")
 		}
 		events, err = s.files()
 	} else {
-		events, err = s.served(ctx, c)
+		events, err = s.served(ctx, env)
 	}
 	if err != nil {
 		return nil, err
@@ -165,18 +165,9 @@ type entry struct {
 }
 
 // served reads schemas from the server.
-func (s *schemaSource) served(ctx context.Context, c *adminConsole) (events []*codegen.Event, err error) {
-	server, err := c.Connect()
-	if err != nil {
-		return nil, err
-	}
-	defer server.Close()
+func (s *schemaSource) served(ctx context.Context, env *environment) (events []*codegen.Event, err error) {
 	var all struct{ Schemas []entry }
-	answer, err := server.Call(ctx, http.MethodGet, "/api/schemas", nil, nil)
-	if err == nil {
-		err = json.Unmarshal(answer, &all)
-	}
-	if err != nil {
+	if err := env.call(ctx, client.Request{Path: "/api/schemas"}, &all); err != nil {
 		return nil, err
 	}
 	for _, named := range all.Schemas {
@@ -187,12 +178,8 @@ func (s *schemaSource) served(ctx context.Context, c *adminConsole) (events []*c
 		if n, ok := s.Pin[named.Event]; ok {
 			args.Set("version", strconv.Itoa(n))
 		}
-		answer, err := server.Call(ctx, http.MethodGet, "/api/schemas/"+url.PathEscape(named.Event), args, nil)
 		var e entry
-		if err == nil {
-			err = json.Unmarshal(answer, &e)
-		}
-		if err != nil {
+		if err := env.call(ctx, client.Request{Path: schemaPath(named.Event, ""), Args: args}, &e); err != nil {
 			return nil, fmt.Errorf("schema of %q: %w", named.Event, err)
 		}
 		event, err := codegen.Load(e.Event, e.Version, e.Schema)

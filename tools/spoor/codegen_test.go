@@ -12,14 +12,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"spoor/internal/testenv"
 	"spoor/tools/internal/codegen"
-
-	"spoor/tools/internal/client"
 )
 
 const schemas = "testdata/schemas"
@@ -205,7 +202,7 @@ func withoutTexts(module string) string {
 }
 
 // registry is a server with schemas.
-func registry(t *testing.T) *adminConsole {
+func registry(t *testing.T) *environment {
 	versions := map[string][]string{
 		"purchase":   {`{"type":"object","properties":{"old":{"type":"string"}}}`, `{"type":"object","properties":{"new":{"type":"string"}}}`},
 		"page / one": {`{"type":"object"}`},
@@ -229,9 +226,7 @@ func registry(t *testing.T) *adminConsole {
 		fmt.Fprintf(w, `{"event":%q,"mode":"enforce","version":%d,"at":"2026-05-01T00:00:00Z","schema":%s}`, name, n, list[n-1])
 	}))
 	t.Cleanup(server.Close)
-	return &adminConsole{Stdout: &bytes.Buffer{}, Connect: func() (*client.Client, error) {
-		return client.New(client.Options{Server: server.URL, Connections: 1, RetryFor: time.Second})
-	}}
+	return &environment{globals: globals{Server: server.URL}, Stdout: &bytes.Buffer{}}
 }
 
 func TestSchemasComeFromTheServerInTheVersionThatIsAskedFor(t *testing.T) {

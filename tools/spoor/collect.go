@@ -33,7 +33,7 @@ func (collectCmd) Help() string {
 }
 
 // Run runs the collector until ctx ends.
-func (c *collectCmd) Run(ctx context.Context, env *environment, g *globals) (err error) {
+func (c *collectCmd) Run(ctx context.Context, env *environment) (err error) {
 	if c.CPUProfile != "" {
 		stop, err := profileCPU(c.CPUProfile)
 		if err != nil {
@@ -45,14 +45,14 @@ func (c *collectCmd) Run(ctx context.Context, env *environment, g *globals) (err
 	if err != nil {
 		return usageError{err}
 	}
-	authorities, err := g.authorities()
+	authorities, err := env.authorities()
 	if err != nil {
 		return err
 	}
 	log := c.logger(env.Stderr)
 	defer exitOnSecondSignal(ctx, log)()
 	err = collect.Run(ctx, collect.Config{
-		To: c.To, KafkaPassword: c.KafkaPassword, Server: g.Server, Key: g.Key, Authorities: authorities,
+		To: c.To, KafkaPassword: c.KafkaPassword, Server: env.Server, Key: env.Key, Authorities: authorities,
 		DataDir: c.Data, BufferBytes: int64(c.Buffer), Listen: c.Listen, TLSCert: c.TLSCert, TLSKey: c.TLSKey, Logger: log, HTTP: options,
 		OnReady: func(url string) {
 			_, _ = fmt.Fprintf(env.Stdout, "The collector is running at %s\n", url)

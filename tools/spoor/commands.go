@@ -126,6 +126,16 @@ func (g *globals) connect(connections int, retryFor time.Duration) (*client.Clie
 	return c, nil
 }
 
+// callOnce sends a request without retries, and decodes the response into result.
+func (g *globals) callOnce(ctx context.Context, r client.Request, result any) error {
+	server, err := g.connect(1, -1)
+	if err != nil {
+		return err
+	}
+	defer server.Close()
+	return server.CallOnce(ctx, r, result)
+}
+
 // authorities returns those that may sign the certificate of a server; nil means those of the system.
 func (g *globals) authorities() (*x509.CertPool, error) {
 	if g.CA == "" {

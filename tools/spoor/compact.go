@@ -2,39 +2,40 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"time"
 
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
-// doneFlags are shared by commands that wait for the server.
-type doneFlags struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
-}
-
-func (f *doneFlags) run(ctx context.Context, env *environment, g *globals, path, done string) error {
-	c, err := g.connect(1, -1)
+// await sends a request that may take long, and says how long it took.
+func (f jsonFlag) await(ctx context.Context, env *environment, path, done string) error {
+	c, err := env.connect(1, -1)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	begin := time.Now()
-	answer, err := c.Await(ctx, path)
+	body, err := c.Open(ctx, client.Request{Method: http.MethodPost, Path: path})
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	answer, err := io.ReadAll(body)
 	if err != nil {
 		return err
 	}
 	if f.JSON {
-		_, err = fmt.Fprintln(env.Stdout, strings.TrimSpace(string(answer)))
-		return err
+		return env.printf("%s\n", strings.TrimSpace(string(answer)))
 	}
-	_, err = fmt.Fprintf(env.Stdout, "%s in %s\n", done, render.Duration(time.Since(begin).Seconds()))
-	return err
+	return env.printf("%s in %s\n", done, render.Duration(time.Since(begin).Seconds()))
 }
 
 type flushCmd struct {
-	doneFlags `embed:""`
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -44,12 +45,12 @@ func (flushCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *flushCmd) Run(ctx context.Context, env *environment, g *globals) error {
-	return c.run(ctx, env, g, "/api/admin/flush", "Flushed")
+func (c *flushCmd) Run(ctx context.Context, env *environment) error {
+	return c.await(ctx, env, "/api/admin/flush", "Flushed")
 }
 
 type compactCmd struct {
-	doneFlags `embed:""`
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -59,13 +60,13 @@ func (compactCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *compactCmd) Run(ctx context.Context, env *environment, g *globals) error {
-	return c.run(ctx, env, g, "/api/admin/compact", "Compacted")
+func (c *compactCmd) Run(ctx context.Context, env *environment) error {
+	return c.await(ctx, env, "/api/admin/compact", "Compacted")
 }
 
 // operate starts a long operation on the server, reports its progress and decodes its result.
-func operate(ctx context.Context, g *globals, path string, call any, told func(done, total int64), result any) error {
-	c, err := g.connect(1, -1)
+func operate(ctx context.Context, env *environment, path string, call any, told func(done, total int64), result any) error {
+	c, err := env.connect(1, -1)
 	if err != nil {
 		return err
 	}

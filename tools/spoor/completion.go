@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -94,7 +93,7 @@ const completeFiles = ":files"
 
 func answerCompletion(env *environment, parser *kong.Kong, words []string) int {
 	for _, candidate := range candidates(parser.Model.Node, words) {
-		if _, err := fmt.Fprintln(env.Stdout, candidate); err != nil {
+		if env.printf("%s\n", candidate) != nil {
 			return exitFailed
 		}
 	}

@@ -2,12 +2,12 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -18,35 +18,16 @@ import (
 	"spoor/tools/internal/render"
 )
 
-// archiveConsole is the environment of the archive commands.
-type archiveConsole struct {
-	Stdout, Stderr io.Writer
-	Terminal       bool // whether Stderr is a terminal
-	Connect        func(connections int) (*client.Client, error)
-}
-
-// adminConsole is the environment of the governance commands.
-type adminConsole struct {
-	Stdin          io.Reader
-	Stdout, Stderr io.Writer
-	Server         string // its URL
-	Connect        func() (*client.Client, error)
-
-	read client.Versions // so that a command never overwrites a change that it has not seen
-}
-
 // confirm shows what a command would do, and asks whether to go on. It writes to Stderr, so that the output
 // of a command with --json stays JSON.
-func (c *adminConsole) confirm(preview string) error {
-	if _, err := fmt.Fprintf(c.Stderr, "%s\nType yes to continue: ", preview); err != nil {
-		return err
-	}
-	answer, err := readAnswer(c.Stdin)
+func (env *environment) confirm(preview string) error {
+	env.notef("%s\nType yes to continue: ", preview)
+	answer, err := readAnswer(env.Stdin)
 	if err != nil {
 		return err
 	}
 	if answer != "yes" {
-		_, _ = fmt.Fprintln(c.Stderr)
+		env.notef("\n")
 		return errors.New("nothing was changed; scripts can add --yes")
 	}
 	return nil
@@ -54,7 +35,7 @@ func (c *adminConsole) confirm(preview string) error {
 
 // affected describes the events that a command would delete or change.
 type affected struct {
-	People            int64
+	Persons           int64 `json:"people"`
 	FirstDay, LastDay string
 	Example           struct {
 		Event, User string
@@ -68,7 +49,7 @@ func (a *affected) describe(events int64) string {
 	if events == 0 {
 		return "no events"
 	}
-	return fmt.Sprintf("%s of %s %s, such as %s by %s on %s", countOf(events, "event"), describePersons(a.People), a.days(),
+	return fmt.Sprintf("%s of %s %s, such as %s by %s on %s", countOf(events, "event"), describePersons(a.Persons), a.days(),
 		render.Printable(a.Example.Event), render.Printable(a.Example.User), a.Example.Time.Format("2006-01-02 15:04"))
 }
 
@@ -107,16 +88,12 @@ func readAnswer(in io.Reader) (string, error) {
 // maxFileBytes is the maximum size of a file that is sent in one request.
 const maxFileBytes = 16 << 20
 
-func (c *adminConsole) readFile(name string) ([]byte, error) {
-	in := c.Stdin
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		in = f
+func (env *environment) readFile(name string) ([]byte, error) {
+	in, err := env.input(name)
+	if err != nil {
+		return nil, err
 	}
+	defer in.Close()
 	b, err := io.ReadAll(io.LimitReader(in, maxFileBytes+1))
 	if err == nil && len(b) > maxFileBytes {
 		err = fmt.Errorf("%s is larger than %d bytes", name, maxFileBytes)
@@ -124,54 +101,16 @@ func (c *adminConsole) readFile(name string) ([]byte, error) {
 	return b, err
 }
 
-// call sends a request and decodes the response into value, unless value is nil.
-func (c *adminConsole) call(ctx context.Context, method, path string, args url.Values, body []byte,
-	value any,
-) (json.RawMessage, error) {
-	server, err := c.Connect()
-	if err != nil {
-		return nil, err
-	}
-	defer server.Close()
-	if c.read == nil {
-		c.read = client.Versions{}
-	}
-	answer, err := server.CallWith(ctx, c.read, method, path, args, body)
-	if err == nil && value != nil {
-		err = json.Unmarshal(answer, value)
-	}
-	return answer, err
-}
-
 // warn writes the warnings of a response.
-func (c *adminConsole) warn(warnings []string) {
+func (env *environment) warn(warnings []string) {
 	for _, warning := range warnings {
-		_, _ = fmt.Fprintf(c.Stderr, "spoor: %s\n", render.Printable(warning))
+		env.notef("spoor: %s\n", render.Printable(warning))
 	}
-}
-
-func (c *adminConsole) show(answer json.RawMessage) error { return client.WriteJSON(c.Stdout, answer) }
-
-// list prints what the server has at path, which it reads into all: as JSON, or as the table that rows returns. none is for an empty one.
-func (c *adminConsole) list(ctx context.Context, path string, asJSON bool, all any, none string, rows func() [][]string) error {
-	answer, err := c.call(ctx, http.MethodGet, path, nil, nil, all)
-	if err != nil {
-		return err
-	}
-	if asJSON {
-		return c.show(answer)
-	}
-	table := rows()
-	if len(table) == 1 {
-		_, err := fmt.Fprintln(c.Stdout, none)
-		return err
-	}
-	return c.table(table)
 }
 
 // table prints rows with aligned columns. The first row is the header.
-func (c *adminConsole) table(rows [][]string) error {
-	w := tabwriter.NewWriter(c.Stdout, 0, 0, 2, ' ', 0)
+func (env *environment) table(rows [][]string) error {
+	w := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		for i := range row {
 			row[i] = render.Printable(row[i])
@@ -181,40 +120,123 @@ func (c *adminConsole) table(rows [][]string) error {
 	return w.Flush()
 }
 
-// clusterConsole is the environment of the cluster commands.
-type clusterConsole struct {
-	Stdin    io.Reader
-	Stdout   io.Writer
-	Terminal bool // whether Stdout is a terminal
-	// Connect returns a client for a server; "" is the server that the flags name. Requests are
-	// retried for retryFor, or not at all if it is negative.
-	Connect func(server string, retryFor time.Duration) (*client.Client, error)
-}
-
-// patience is how long a change is retried while the cluster has no leader.
-const patience = 30 * time.Second
-
-func (c *clusterConsole) call(ctx context.Context, method, path string, args url.Values, body any,
-	value any,
-) (json.RawMessage, error) {
-	server, err := c.Connect("", patience)
+// call sends a request to the server and decodes the response into result, unless that is nil.
+func (env *environment) call(ctx context.Context, r client.Request, result any) error {
+	server, err := env.connect(1, time.Minute)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer server.Close()
-	var b []byte
-	if body != nil {
-		if b, err = json.Marshal(body); err != nil {
-			return nil, err
-		}
-	}
-	answer, err := server.Call(ctx, method, path, args, b)
-	if err == nil && value != nil {
-		err = json.Unmarshal(answer, value)
-	}
-	return answer, err
+	r.Read = env.read
+	return server.Call(ctx, r, result)
 }
 
-func (c *clusterConsole) show(answer json.RawMessage) error {
-	return client.WriteJSON(c.Stdout, answer)
+// do sends a request, and prints a message if it succeeds.
+func (env *environment) do(ctx context.Context, r client.Request, format string, args ...any) error {
+	if err := env.call(ctx, r, nil); err != nil {
+		return err
+	}
+	return env.printf(format, args...)
+}
+
+// showResponse sends a request and prints the response as JSON.
+func (env *environment) showResponse(ctx context.Context, r client.Request) error {
+	var response json.RawMessage
+	if err := env.call(ctx, r, &response); err != nil {
+		return err
+	}
+	return env.show(response)
+}
+
+// jsonFlag is shared by the commands that can print the server's response instead of describing it.
+type jsonFlag struct {
+	JSON bool `help:"Print the response as JSON." name:"json"`
+}
+
+// ask sends a request and decodes the response into result. done reports that there is nothing to describe: the request has
+// failed, or --json has printed the response.
+func (f jsonFlag) ask(ctx context.Context, env *environment, r client.Request, result any) (done bool, err error) {
+	if f.JSON {
+		return true, env.showResponse(ctx, r)
+	}
+	err = env.call(ctx, r, result)
+	return err != nil, err
+}
+
+// printf writes to Stdout. Like a bufio.Writer it keeps the first error, with which the command fails at its end, so callers may
+// ignore the result.
+func (env *environment) printf(format string, args ...any) error {
+	if env.writeErr == nil {
+		_, env.writeErr = fmt.Fprintf(env.Stdout, format, args...)
+	}
+	return env.writeErr
+}
+
+// notef writes to Stderr. If that fails, there is nowhere to say so.
+func (env *environment) notef(format string, args ...any) {
+	_, _ = fmt.Fprintf(env.Stderr, format, args...)
+}
+
+// show prints indented JSON.
+func (env *environment) show(response json.RawMessage) error {
+	var indented bytes.Buffer
+	if err := json.Indent(&indented, response, "", "  "); err != nil {
+		return fmt.Errorf("the response is not JSON: %w", err)
+	}
+	return env.printf("%s\n", &indented)
+}
+
+// list prints a table, or none if it has only a header.
+func (env *environment) list(rows [][]string, none string) error {
+	if len(rows) == 1 {
+		return env.printf("%s\n", none)
+	}
+	return env.table(rows)
+}
+
+// input opens a file; - is standard input.
+func (env *environment) input(name string) (io.ReadCloser, error) {
+	if name == "-" {
+		return io.NopCloser(env.Stdin), nil
+	}
+	return os.Open(name)
+}
+
+// nonEmpty returns the parameters of a request that have a value.
+func nonEmpty(parameters map[string]string) url.Values {
+	args := url.Values{}
+	for name, value := range parameters {
+		if value != "" {
+			args.Set(name, value)
+		}
+	}
+	return args
+}
+
+// withJSON is a decoded response together with its JSON, for commands that need both.
+type withJSON[T any] struct {
+	Value T
+	JSON  json.RawMessage
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *withJSON[T]) UnmarshalJSON(data []byte) error {
+	r.JSON = bytes.Clone(data)
+	return json.Unmarshal(data, &r.Value)
+}
+
+// print prints a response with --json, and describes it otherwise.
+func (f jsonFlag) print(env *environment, response json.RawMessage, describe func() error) error {
+	if f.JSON {
+		return env.show(response)
+	}
+	return describe()
+}
+
+// do sends a request, and prints the response with --json and a message otherwise.
+func (f jsonFlag) do(ctx context.Context, env *environment, r client.Request, message string) error {
+	if f.JSON {
+		return env.showResponse(ctx, r)
+	}
+	return env.do(ctx, r, "%s\n", message)
 }

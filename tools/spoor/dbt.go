@@ -81,10 +81,9 @@ func (c *dbtInitCmd) Run(ctx context.Context, env *environment) error {
 		}
 	}
 	if len(c.Funnel) == 0 {
-		_, _ = fmt.Fprintln(env.Stderr, "The funnel has the most frequent events. To choose its steps, use --funnel.")
+		env.notef("The funnel has the most frequent events. To choose its steps, use --funnel.\n")
 	}
-	_, err = fmt.Fprintf(env.Stdout, "Wrote a dbt project to %s. To build it:\n\n    cd %s\n    pip install dbt-duckdb\n    dbt build\n", c.Dir, c.Dir)
-	return err
+	return env.printf("Wrote a dbt project to %s. To build it:\n\n    cd %s\n    pip install dbt-duckdb\n    dbt build\n", c.Dir, c.Dir)
 }
 
 // models returns the SQL of the models by the name of their files.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"spoor/tools/internal/client"
 )
 
 // DeadLettersCmd groups the dead-letter commands.
@@ -42,7 +43,7 @@ type deadLettersList struct {
 }
 
 // Run implements the command.
-func (x *deadLettersList) Run(ctx context.Context, c *adminConsole) error {
+func (x *deadLettersList) Run(ctx context.Context, env *environment) error {
 	args, err := x.args()
 	if err != nil {
 		return err
@@ -51,18 +52,16 @@ func (x *deadLettersList) Run(ctx context.Context, c *adminConsole) error {
 	for left := x.Limit; left > 0; {
 		args.Set("limit", fmt.Sprint(min(left, page)))
 		var answer struct {
-			Letters []json.RawMessage
-			Next    string
+			DeadLetters []json.RawMessage `json:"letters"`
+			Next        string
 		}
-		if _, err := c.call(ctx, http.MethodGet, "/api/dlq", args, nil, &answer); err != nil {
+		if err := env.call(ctx, client.Request{Path: "/api/dlq", Args: args}, &answer); err != nil {
 			return err
 		}
-		for _, l := range answer.Letters {
-			if _, err := fmt.Fprintf(c.Stdout, "%s\n", l); err != nil {
-				return err
-			}
+		for _, l := range answer.DeadLetters {
+			env.printf("%s\n", l)
 		}
-		left -= len(answer.Letters)
+		left -= len(answer.DeadLetters)
 		if answer.Next == "" {
 			return nil
 		}
@@ -74,20 +73,21 @@ func (x *deadLettersList) Run(ctx context.Context, c *adminConsole) error {
 type deadLettersCount struct{ deadLettersFilter }
 
 // Run implements the command.
-func (x *deadLettersCount) Run(ctx context.Context, c *adminConsole) error {
+func (x *deadLettersCount) Run(ctx context.Context, env *environment) error {
 	args, err := x.args()
 	if err != nil {
 		return err
 	}
 	var answer struct {
-		Letters int
-		Bytes   int64
-		Counts  []struct {
+		DeadLetters int `json:"letters"`
+		Bytes       int64
+		Counts      []struct {
 			Event, Reason, Path string
-			Version, Letters    int
+			Version             int
+			DeadLetters         int `json:"letters"`
 		}
 	}
-	if _, err := c.call(ctx, http.MethodGet, "/api/dlq/count", args, nil, &answer); err != nil {
+	if err := env.call(ctx, client.Request{Path: "/api/dlq/count", Args: args}, &answer); err != nil {
 		return err
 	}
 	rows := [][]string{{"EVENT", "REASON", "PATH", "SCHEMA", "COUNT"}}
@@ -96,30 +96,28 @@ func (x *deadLettersCount) Run(ctx context.Context, c *adminConsole) error {
 		if x.Version > 0 {
 			version = fmt.Sprint("v", x.Version)
 		}
-		rows = append(rows, []string{x.Event, x.Reason, x.Path, version, fmt.Sprint(x.Letters)})
+		rows = append(rows, []string{x.Event, x.Reason, x.Path, version, fmt.Sprint(x.DeadLetters)})
 	}
-	if err := c.table(rows); err != nil {
+	if err := env.table(rows); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.Stdout, "%d in total, %d bytes\n", answer.Letters, answer.Bytes)
-	return err
+	return env.printf("%d in total, %d bytes\n", answer.DeadLetters, answer.Bytes)
 }
 
 type deadLettersReplay struct{ deadLettersFilter }
 
 // Run implements the command.
-func (x *deadLettersReplay) Run(ctx context.Context, c *adminConsole) error {
+func (x *deadLettersReplay) Run(ctx context.Context, env *environment) error {
 	args, err := x.args()
 	if err != nil {
 		return err
 	}
 	var answer struct{ Replayed, Duplicates, Refused int }
-	if _, err := c.call(ctx, http.MethodPost, "/api/dlq/replay", args, nil, &answer); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPost, Path: "/api/dlq/replay", Args: args}, &answer); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.Stdout, "%d stored, %d duplicates, %d rejected again and kept\n", answer.Replayed,
+	return env.printf("%d stored, %d duplicates, %d rejected again and kept\n", answer.Replayed,
 		answer.Duplicates, answer.Refused)
-	return err
 }
 
 type deadLettersPurge struct {
@@ -128,7 +126,7 @@ type deadLettersPurge struct {
 }
 
 // Run implements the command.
-func (x *deadLettersPurge) Run(ctx context.Context, c *adminConsole) error {
+func (x *deadLettersPurge) Run(ctx context.Context, env *environment) error {
 	args, err := x.args()
 	if err != nil {
 		return err
@@ -137,9 +135,8 @@ func (x *deadLettersPurge) Run(ctx context.Context, c *adminConsole) error {
 		return errors.New("give a --filter, or --all")
 	}
 	var answer struct{ Purged int }
-	if _, err := c.call(ctx, http.MethodDelete, "/api/dlq", args, nil, &answer); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodDelete, Path: "/api/dlq", Args: args}, &answer); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.Stdout, "%d dead letters deleted\n", answer.Purged)
-	return err
+	return env.printf("%d dead letters deleted\n", answer.Purged)
 }

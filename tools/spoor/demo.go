@@ -43,20 +43,20 @@ const (
 )
 
 // Run implements the command.
-func (c *demoCmd) Run(ctx context.Context, env *environment, g *globals) error {
+func (c *demoCmd) Run(ctx context.Context, env *environment) error {
 	if c.Live {
-		return c.runLive(ctx, env, g)
+		return c.runLive(ctx, env)
 	}
 	stream, err := workload.New(workload.Config{Events: c.Events, Seed: c.Seed, Until: time.Now(), Details: true})
 	if err != nil {
 		return usageError{err}
 	}
 	source := importer.Source{Name: "demo", In: workload.NewReader(stream)}
-	if _, err := c.send(ctx, env, g, importer.Config{KeepRejects: 3}, []importer.Source{source},
+	if _, err := c.send(ctx, env, importer.Config{KeepRejects: 3}, []importer.Source{source},
 		meter{events: c.Events}); err != nil {
 		return err
 	}
-	server, err := g.connect(1, time.Minute)
+	server, err := env.connect(1, time.Minute)
 	if err != nil {
 		return err
 	}
@@ -70,23 +70,17 @@ func (c *demoCmd) Run(ctx context.Context, env *environment, g *globals) error {
 	if c.JSON {
 		return nil
 	}
-	if _, err := fmt.Fprintf(env.Stdout, "\n%s\n\n", demoFunnel); err != nil {
-		return err
-	}
+	env.printf("\n%s\n\n", demoFunnel)
 	answer, err := server.Query(ctx, demoFunnel, false)
 	if err != nil {
 		return queryFailed(env, demoFunnel, err)
 	}
-	if err := render.Answer(env.Stdout, env.Stderr, answer, env.table()); err != nil {
+	if err := env.printResult(answer, render.Table); err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(env.Stdout, "\nTry more queries, or run spoor query for a prompt:\n\n"); err != nil {
-		return err
-	}
+	env.printf("\nTry more queries, or run spoor query for a prompt:\n\n")
 	for _, q := range demoQueries {
-		if _, err := fmt.Fprintf(env.Stdout, "  spoor query '%s'\n", q); err != nil {
-			return err
-		}
+		env.printf("  spoor query '%s'\n", q)
 	}
 	return nil
 }

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -23,11 +21,8 @@ var demoMetrics = []struct{ name, title, query string }{
 // addDemoMetrics saves the metrics. A key that may only write events cannot, and neither can older servers.
 func addDemoMetrics(ctx context.Context, server *client.Client) error {
 	for _, m := range demoMetrics {
-		body, err := json.Marshal(map[string]string{"title": m.title, "query": m.query})
-		if err != nil {
-			return err
-		}
-		_, err = server.Call(ctx, http.MethodPut, "/api/metrics/"+m.name, nil, body)
+		body := map[string]string{"title": m.title, "query": m.query}
+		err := server.Call(ctx, client.Request{Method: http.MethodPut, Path: "/api/metrics/" + m.name, Body: body}, nil)
 		var refused *client.Error
 		if errors.As(err, &refused) && (refused.Status == http.StatusForbidden || refused.Status == http.StatusNotFound) {
 			return nil
@@ -39,8 +34,8 @@ func addDemoMetrics(ctx context.Context, server *client.Client) error {
 	return nil
 }
 
-func (c *demoCmd) runLive(ctx context.Context, env *environment, g *globals) error {
-	server, err := g.connect(1, time.Minute)
+func (c *demoCmd) runLive(ctx context.Context, env *environment) error {
+	server, err := env.connect(1, time.Minute)
 	if err != nil {
 		return err
 	}
@@ -48,9 +43,7 @@ func (c *demoCmd) runLive(ctx context.Context, env *environment, g *globals) err
 	if err := addDemoMetrics(ctx, server); err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintln(env.Stdout, "Sending 20 events a second; see the dashboard's page Live metrics. Press Ctrl-C to stop."); err != nil {
-		return err
-	}
+	env.printf("Sending 20 events a second; see the dashboard's page Live metrics. Press Ctrl-C to stop.\n")
 	return sendLive(ctx, server)
 }
 
@@ -72,40 +65,17 @@ func sendLive(ctx context.Context, server *client.Client) error {
 	if err != nil {
 		return err
 	}
-	lines := bufio.NewReader(workload.NewReader(stream))
-	clock := time.NewTicker(livePause)
-	defer clock.Stop()
-	for {
-		batch := make([][]byte, liveBatch)
-		for i := range batch {
-			if batch[i], err = happensNow(lines, i); err != nil {
-				return err
-			}
+	var e workload.Event
+	for ; ctx.Err() == nil; _ = client.Wait(ctx, livePause) {
+		var batch [][]byte
+		for i := 0; i < liveBatch && stream.NextEvent(&e); i++ {
+			// The events of a batch follow each other.
+			e.Time = time.Now().Add(time.Duration(i-liveBatch) * livePause / liveBatch).UnixMilli()
+			batch = append(batch, e.AppendJSON(nil))
 		}
 		if _, err := sender.Send(ctx, batch); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("send events: %w", err)
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-clock.C:
-		}
 	}
-}
-
-// happensNow returns the next event with the current time. The events of a batch follow each other.
-func happensNow(lines *bufio.Reader, position int) ([]byte, error) {
-	line, err := lines.ReadBytes('\n')
-	if err != nil {
-		return nil, err
-	}
-	var event map[string]json.RawMessage
-	if err := json.Unmarshal(line, &event); err != nil {
-		return nil, err
-	}
-	at := time.Now().Add(time.Duration(position-liveBatch) * livePause / liveBatch)
-	if event["timestamp"], err = json.Marshal(at.UTC()); err != nil {
-		return nil, err
-	}
-	return json.Marshal(event)
+	return nil
 }

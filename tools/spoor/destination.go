@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,6 +11,8 @@ import (
 	"time"
 
 	"spoor/engine/value"
+	"spoor/server/delivery/destinations"
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -29,27 +30,7 @@ func destinationPath(name, what string) string {
 	return "/api/destinations/" + url.PathEscape(name) + what
 }
 
-type destination struct {
-	Name       string    `json:"name"`
-	Title      string    `json:"title"`
-	Type       string    `json:"type"`
-	Host       string    `json:"host"`
-	Paused     bool      `json:"paused"`
-	LagSeconds float64   `json:"lag_seconds"`
-	Delivered  int64     `json:"delivered"`
-	Failed     int64     `json:"failed"`
-	LastSent   time.Time `json:"last_sent"`
-	Error      string    `json:"error"`
-	Warnings   []string  `json:"warnings"`
-	Failures   []struct {
-		EventID   string    `json:"eventId"`
-		EventName string    `json:"eventName"`
-		Timestamp time.Time `json:"timestamp"`
-		Reason    string    `json:"reason"`
-	} `json:"failures"`
-}
-
-func (d *destination) state() string {
+func destinationState(d *destinations.Status) string {
 	switch {
 	case d.Paused:
 		return "paused"
@@ -85,88 +66,69 @@ func (destinationPut) Help() string {
 }
 
 // Run implements the command.
-func (x *destinationPut) Run(ctx context.Context, c *adminConsole) error {
+func (x *destinationPut) Run(ctx context.Context, env *environment) error {
 	kind := x.Type
 	if kind == "" && strings.HasPrefix(x.URL, "kafka://") {
 		kind = "kafka"
 	}
 	if kind == "" && x.URL == "" {
-		var old destination
-		if _, err := c.call(ctx, http.MethodGet, destinationPath(x.Name, ""), nil, nil, &old); err != nil {
+		var old destinations.Status
+		if err := env.call(ctx, client.Request{Path: destinationPath(x.Name, "")}, &old); err != nil {
 			return fmt.Errorf("%w; a new destination needs --url", err)
 		}
 		kind = old.Type
 	}
-	body, err := json.Marshal(map[string]any{
+	body := map[string]any{
 		"title": cmp.Or(x.Title, x.Name), "type": cmp.Or(kind, "webhook"), "url": x.URL, "secret": x.Secret, "events": x.Event,
 		"where": x.Where, "cohorts": x.Cohort, "sessions": x.Sessions, "paused": x.Pause,
-	})
-	if err != nil {
+	}
+	var d destinations.Status
+	if err := env.call(ctx, client.Request{Method: http.MethodPut, Path: destinationPath(x.Name, ""), Body: body}, &d); err != nil {
 		return err
 	}
-	var d destination
-	if _, err := c.call(ctx, http.MethodPut, destinationPath(x.Name, ""), nil, body, &d); err != nil {
-		return err
-	}
-	c.warn(d.Warnings)
-	_, err = fmt.Fprintf(c.Stdout, "Saved %s. Check that events arrive: spoor destination test %s\n", render.Printable(d.Name), render.Printable(d.Name))
-	return err
+	env.warn(d.Warnings)
+	return env.printf("Saved %s. Check that events arrive: spoor destination test %s\n", render.Printable(d.Name), render.Printable(d.Name))
 }
 
 type destinationList struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *destinationList) Run(ctx context.Context, c *adminConsole) error {
-	var all struct{ Destinations []destination }
-	answer, err := c.call(ctx, http.MethodGet, "/api/destinations", nil, nil, &all)
-	if err != nil {
-		return err
-	}
-	if x.JSON {
-		_, err := fmt.Fprintln(c.Stdout, string(answer))
-		return err
-	}
-	if len(all.Destinations) == 0 {
-		_, err := fmt.Fprintln(c.Stdout, "No destinations. Create one: spoor destination put crm --url https://crm.example/events")
+func (x *destinationList) Run(ctx context.Context, env *environment) error {
+	var all struct{ Destinations []destinations.Status }
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/destinations"}, &all); done {
 		return err
 	}
 	rows := [][]string{{"NAME", "TO", "DELIVERED", "REFUSED", "LAG", "STATE"}}
-	for i := range all.Destinations {
-		d := &all.Destinations[i]
-		rows = append(rows, []string{d.Name, d.Host, render.Count(d.Delivered), render.Count(d.Failed), render.Duration(d.LagSeconds), d.state()})
+	for _, d := range all.Destinations {
+		rows = append(rows, []string{d.Name, d.Host, render.Count(d.Delivered), render.Count(d.Failed), render.Duration(d.LagSeconds), destinationState(&d)})
 	}
-	return c.table(rows)
+	return env.list(rows, "No destinations. Create one: spoor destination put crm --url https://crm.example/events")
 }
 
 type destinationShow struct {
 	Name string `arg:"" help:"Name of the destination."`
-	JSON bool   `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *destinationShow) Run(ctx context.Context, c *adminConsole) error {
-	var d destination
-	answer, err := c.call(ctx, http.MethodGet, destinationPath(x.Name, ""), nil, nil, &d)
-	if err != nil {
+func (x *destinationShow) Run(ctx context.Context, env *environment) error {
+	var d destinations.Status
+	if done, err := x.ask(ctx, env, client.Request{Path: destinationPath(x.Name, "")}, &d); done {
 		return err
 	}
-	if x.JSON {
-		_, err := fmt.Fprintln(c.Stdout, string(answer))
-		return err
-	}
-	_, _ = fmt.Fprintf(c.Stdout, "%s (%s, %s): %s\n%s delivered, %s refused\n", render.Printable(d.Title), d.Type, render.Printable(d.Host),
-		d.state(), countOf(d.Delivered, "event"), render.Count(d.Failed))
+	env.printf("%s (%s, %s): %s\n%s delivered, %s refused\n", render.Printable(d.Title), d.Type, render.Printable(d.Host),
+		destinationState(&d), countOf(d.Delivered, "event"), render.Count(d.Failed))
 	if len(d.Failures) == 0 {
 		return nil
 	}
 	rows := [][]string{{"REFUSED EVENT", "NAME", "TIME", "REASON"}}
 	for _, f := range d.Failures {
-		rows = append(rows, []string{f.EventID, f.EventName, f.Timestamp.Format(time.DateTime), strings.TrimSpace(f.Reason)})
+		rows = append(rows, []string{f.EventID, f.EventName, f.Time.Format(time.DateTime), strings.TrimSpace(f.Reason)})
 	}
-	_, _ = fmt.Fprintln(c.Stdout)
-	return c.table(rows)
+	env.printf("\n")
+	return env.table(rows)
 }
 
 type destinationTest struct {
@@ -174,12 +136,9 @@ type destinationTest struct {
 }
 
 // Run implements the command.
-func (x *destinationTest) Run(ctx context.Context, c *adminConsole) error {
-	if _, err := c.call(ctx, http.MethodPost, destinationPath(x.Name, "/test"), nil, nil, nil); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintln(c.Stdout, "The test event arrived.")
-	return err
+func (x *destinationTest) Run(ctx context.Context, env *environment) error {
+	return env.do(ctx, client.Request{Method: http.MethodPost, Path: destinationPath(x.Name, "/test")},
+		"The test event arrived.\n")
 }
 
 type destinationReplay struct {
@@ -195,7 +154,7 @@ func (destinationReplay) Help() string {
 }
 
 // Run implements the command.
-func (x *destinationReplay) Run(ctx context.Context, c *adminConsole) error {
+func (x *destinationReplay) Run(ctx context.Context, env *environment) error {
 	if x.Failed == (x.Since != "") {
 		return usageError{errors.New("give either --since or --failed")}
 	}
@@ -205,20 +164,15 @@ func (x *destinationReplay) Run(ctx context.Context, c *adminConsole) error {
 	} else if !x.Failed {
 		return usageError{fmt.Errorf("--since: %q is not a time; write 2026-05-01 or 2026-05-01T10:00:00Z", since)}
 	}
-	body, err := json.Marshal(map[string]any{"since": since, "failed": x.Failed})
-	if err != nil {
-		return err
-	}
+	body := map[string]any{"since": since, "failed": x.Failed}
 	var result struct{ Delivered, Failed int64 }
-	if _, err := c.call(ctx, http.MethodPost, destinationPath(x.Name, "/replay"), nil, body, &result); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPost, Path: destinationPath(x.Name, "/replay"), Body: body}, &result); err != nil {
 		return err
 	}
 	if x.Failed {
-		_, err = fmt.Fprintf(c.Stdout, "%s arrived, %s were refused again.\n", countOf(result.Delivered, "event"), render.Count(result.Failed))
-		return err
+		return env.printf("%s arrived, %s were refused again.\n", countOf(result.Delivered, "event"), render.Count(result.Failed))
 	}
-	_, err = fmt.Fprintln(c.Stdout, "Sending. Follow the progress: spoor destination list")
-	return err
+	return env.printf("Sending. Follow the progress: spoor destination list\n")
 }
 
 type destinationDelete struct {
@@ -226,10 +180,7 @@ type destinationDelete struct {
 }
 
 // Run implements the command.
-func (x *destinationDelete) Run(ctx context.Context, c *adminConsole) error {
-	if _, err := c.call(ctx, http.MethodDelete, destinationPath(x.Name, ""), nil, nil, nil); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(c.Stdout, "Deleted %s.\n", render.Printable(x.Name))
-	return err
+func (x *destinationDelete) Run(ctx context.Context, env *environment) error {
+	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: destinationPath(x.Name, "")},
+		"Deleted %s.\n", render.Printable(x.Name))
 }

@@ -16,6 +16,7 @@ import (
 
 	"spoor/internal/sockets"
 	"spoor/server/core/health"
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -38,20 +39,20 @@ const (
 )
 
 // Run implements the command.
-func (x *doctorCmd) Run(ctx context.Context, env *environment, g *globals, c *adminConsole) error {
-	address, err := url.Parse(g.Server)
+func (x *doctorCmd) Run(ctx context.Context, env *environment) error {
+	address, err := url.Parse(env.Server)
 	if err != nil {
 		return usageError{fmt.Errorf("--server: %w", err)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, doctorTimeout)
 	defer cancel()
-	authorities, err := g.authorities()
+	authorities, err := env.authorities()
 	if err != nil {
 		return err
 	}
 	checks, isRunning := probeServer(ctx, address, authorities)
 	if isRunning {
-		checks = append(checks, askServer(ctx, c)...)
+		checks = append(checks, askServer(ctx, env)...)
 	} else {
 		checks = append(checks, checkStopped(x.Data)...)
 	}
@@ -139,9 +140,9 @@ func ownerOf(hostPort string) string {
 }
 
 // askServer returns what a running server finds.
-func askServer(ctx context.Context, c *adminConsole) []health.Check {
+func askServer(ctx context.Context, env *environment) []health.Check {
 	var answer struct{ Checks []health.Check }
-	if _, err := c.call(ctx, http.MethodGet, "/api/admin/doctor", nil, nil, &answer); err != nil {
+	if err := env.call(ctx, client.Request{Path: "/api/admin/doctor"}, &answer); err != nil {
 		return []health.Check{{
 			Name: "details", Status: health.Problem, Message: fmt.Sprintf("cannot read what the server found: %v", err),
 			Fix: "Pass an admin key with --key or SPOOR_KEY.",

@@ -67,8 +67,7 @@ type encryptionKeyCmd struct{}
 
 // Run implements the command.
 func (encryptionKeyCmd) Run(env *environment) error {
-	_, err := fmt.Fprintln(env.Stdout, encrypted.NewKey())
-	return err
+	return env.printf("%s\n", encrypted.NewKey())
 }
 
 type encryptionRotateCmd struct {
@@ -115,6 +114,5 @@ func (x *encryptionRotateCmd) Run(ctx context.Context, env *environment) error {
 	if err := datadir.RotateKeys(ctx, x.Data, old, next); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(env.Stdout, "Added a data key, protected by %s. Restart the server with that key.\n", next.Name())
-	return err
+	return env.printf("Added a data key, protected by %s. Restart the server with that key.\n", next.Name())
 }

@@ -2,13 +2,13 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 
 	"spoor/server/archive/engines"
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -27,29 +27,25 @@ func (engineCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *engineCmd) Run(ctx context.Context, c *adminConsole) (err error) {
+func (x *engineCmd) Run(ctx context.Context, env *environment) (err error) {
 	s := engines.Setting{Engine: x.Name, MoreThanEvents: x.MoreThan}
 	if x.OlderThan != "" {
 		if s.OlderThanDays, err = daysOf(x.OlderThan); err != nil {
 			return usageError{fmt.Errorf("--older-than: %w", err)}
 		}
 	}
-	method := http.MethodGet
-	var body []byte
+	request := client.Request{Path: "/api/query/engine"}
 	if s != (engines.Setting{}) {
 		if s.Engine == "" {
 			return usageError{errors.New("name the engine, as in: spoor engine duckdb --older-than 90d")}
 		}
-		method = http.MethodPut
-		if body, err = json.Marshal(s); err != nil {
-			return err
-		}
+		request.Method = http.MethodPut
+		request.Body = s
 	}
-	if _, err := c.call(ctx, method, "/api/query/engine", nil, body, &s); err != nil {
+	if err := env.call(ctx, request, &s); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(c.Stdout, describeEngine(s))
-	return err
+	return env.printf("%s\n", describeEngine(s))
 }
 
 func describeEngine(s engines.Setting) string {

@@ -2,12 +2,12 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
 
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -41,19 +41,20 @@ type eraseFlags struct {
 	Reference string `help:"Your reference for the request, for example a ticket number." placeholder:"TEXT"`
 	DryRun    bool   `help:"Show what would be deleted, and delete nothing."`
 	Yes       bool   `help:"Delete without asking."`
-	JSON      bool   `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // erasureRequest is the body of the API request.
 type erasureRequest struct {
-	Kind      string   `json:"kind"`
-	User      string   `json:"user,omitempty"`
-	Events    []string `json:"events,omitempty"`
-	Where     string   `json:"where,omitempty"`
-	From      string   `json:"from,omitempty"`
-	To        string   `json:"to,omitempty"`
-	Fields    []string `json:"fields,omitempty"`
-	Reference string   `json:"reference,omitempty"`
+	Kind        string   `json:"kind"`
+	User        string   `json:"user,omitempty"`
+	AnonymousID string   `json:"anonymousId,omitempty"`
+	Events      []string `json:"events,omitempty"`
+	Where       string   `json:"where,omitempty"`
+	From        string   `json:"from,omitempty"`
+	To          string   `json:"to,omitempty"`
+	Fields      []string `json:"fields,omitempty"`
+	Reference   string   `json:"reference,omitempty"`
 }
 
 // erasureStatus is the response of the API.
@@ -64,61 +65,60 @@ type erasureStatus struct {
 	EventsErased                            int64
 	FilesLeft, BackupsLeft                  int
 	Would                                   struct {
-		Known  bool
-		Events int64
-		IDs    int
+		Known   bool
+		Events  int64
+		IDs     int
+		Devices int64
 		affected
 	}
 }
 
-func (f *eraseFlags) send(ctx context.Context, c *adminConsole, r erasureRequest) error {
+// send shows what a request would do, asks, and then sends it.
+func (f *eraseFlags) send(ctx context.Context, env *environment, r erasureRequest) error {
 	r.Reference = f.Reference
-	body, err := json.Marshal(r)
-	if err != nil {
-		return err
+	commit := client.Request{Method: http.MethodPost, Path: "/api/erasures", Body: r}
+	dryRun := commit
+	dryRun.Args = url.Values{"dryRun": {"1"}}
+	if f.DryRun && f.JSON {
+		return env.showResponse(ctx, dryRun)
+	}
+	if r.Kind == "allow" && f.DryRun {
+		return env.do(ctx, dryRun, "This deletes nothing.\n")
 	}
 	if r.Kind != "allow" {
 		var preview erasureStatus
-		answer, err := c.call(ctx, http.MethodPost, "/api/erasures", url.Values{"dryRun": {"1"}}, body, &preview)
-		switch {
-		case err != nil:
+		if err := env.call(ctx, dryRun, &preview); err != nil {
 			return err
-		case f.DryRun && f.JSON:
-			return c.show(answer)
+		}
+		switch {
+		case r.AnonymousID != "" && !preview.Would.Known:
+			return fmt.Errorf("the device %q is not linked to a user %q; nothing was changed", r.AnonymousID, r.User)
 		case r.User != "" && !preview.Would.Known:
 			return fmt.Errorf("no user has the id %q; nothing was changed", r.User)
 		case f.DryRun:
-			_, err := fmt.Fprintln(c.Stdout, r.would(&preview))
-			return err
+			return env.printf("%s\n", r.would(&preview))
 		case !f.Yes:
-			if err := c.confirm(r.would(&preview) + "\nThis cannot be undone."); err != nil {
+			if err := env.confirm(r.would(&preview) + r.warning()); err != nil {
 				return err
 			}
 		}
 	}
-	return f.commit(ctx, c, &r, body)
+	var s erasureStatus
+	if done, err := f.ask(ctx, env, commit, &s); done {
+		return err
+	}
+	if r.User != "" && !s.Known {
+		return env.printf("No user has the id %q; nothing was changed (request %s).\n", r.User, s.ID)
+	}
+	return env.printf("%s (request %s).\n", r.done(s.IDs), s.ID)
 }
 
-func (f *eraseFlags) commit(ctx context.Context, c *adminConsole, r *erasureRequest, body []byte) error {
-	args := url.Values{}
-	if f.DryRun {
-		args.Set("dryRun", "1")
+// warning follows the question whether to go on.
+func (r *erasureRequest) warning() string {
+	if r.Kind == "unlink" {
+		return ""
 	}
-	var s erasureStatus
-	answer, err := c.call(ctx, http.MethodPost, "/api/erasures", args, body, &s)
-	switch {
-	case err != nil:
-		return err
-	case f.JSON:
-		return c.show(answer)
-	case f.DryRun:
-		_, err = fmt.Fprintln(c.Stdout, "This deletes nothing.")
-	case r.User != "" && !s.Known:
-		_, err = fmt.Fprintf(c.Stdout, "No user has the id %q; nothing was changed (request %s).\n", r.User, s.ID)
-	default:
-		_, err = fmt.Fprintf(c.Stdout, "%s (request %s).\n", r.done(s.IDs), s.ID)
-	}
-	return err
+	return "\nThis cannot be undone."
 }
 
 // would says what a request would do.
@@ -131,6 +131,12 @@ func (r *erasureRequest) would(s *erasureStatus) string {
 		return fmt.Sprintf("This deletes the events of user %q: %s.", r.User, of)
 	case "anonymise":
 		return fmt.Sprintf("This removes the ids and traits of user %q. It keeps the events: %s.", r.User, of)
+	case "unlink":
+		if s.Would.Devices == 0 {
+			return fmt.Sprintf("%q has no devices now. It will not be linked to any in the future.", r.User)
+		}
+		return fmt.Sprintf("This separates %s from %q. %s will belong to the devices.",
+			countOf(s.Would.Devices, "device"), r.User, countOf(s.Would.Events, "event"))
 	case "field":
 		return fmt.Sprintf("This deletes %s from %s.", strings.Join(r.Fields, ", "), s.Would.describe(s.Would.Events))
 	}
@@ -141,7 +147,12 @@ func (r *erasureRequest) would(s *erasureStatus) string {
 func (r *erasureRequest) done(ids int) string {
 	switch r.Kind {
 	case "person":
-		return fmt.Sprintf("Deleted user %q%s", r.User, ofIDs(ids))
+		if ids == 0 {
+			return fmt.Sprintf("Deleted user %q", r.User)
+		}
+		return fmt.Sprintf("Deleted user %q and %s", r.User, countOf(int64(ids), "id"))
+	case "unlink":
+		return fmt.Sprintf("Separated %s from %q", countOf(int64(ids), "device"), r.User)
 	case "history":
 		return fmt.Sprintf("Deleted the events of user %q", r.User)
 	case "anonymise":
@@ -152,13 +163,6 @@ func (r *erasureRequest) done(ids int) string {
 		return fmt.Sprintf("Events of user %q are accepted again", r.User)
 	}
 	return "Deleted the events"
-}
-
-func ofIDs(n int) string {
-	if n == 0 {
-		return ""
-	}
-	return " and " + countOf(int64(n), "id")
 }
 
 // countOf returns "1 event" or "2 events".
@@ -175,8 +179,8 @@ type eraseUser struct {
 }
 
 // Run implements the command.
-func (x *eraseUser) Run(ctx context.Context, c *adminConsole) error {
-	return x.send(ctx, c, erasureRequest{Kind: "person", User: x.User})
+func (x *eraseUser) Run(ctx context.Context, env *environment) error {
+	return x.send(ctx, env, erasureRequest{Kind: "person", User: x.User})
 }
 
 type eraseHistory struct {
@@ -185,8 +189,8 @@ type eraseHistory struct {
 }
 
 // Run implements the command.
-func (x *eraseHistory) Run(ctx context.Context, c *adminConsole) error {
-	return x.send(ctx, c, erasureRequest{Kind: "history", User: x.User})
+func (x *eraseHistory) Run(ctx context.Context, env *environment) error {
+	return x.send(ctx, env, erasureRequest{Kind: "history", User: x.User})
 }
 
 type eraseAnonymise struct {
@@ -196,8 +200,8 @@ type eraseAnonymise struct {
 }
 
 // Run implements the command.
-func (x *eraseAnonymise) Run(ctx context.Context, c *adminConsole) error {
-	return x.send(ctx, c, erasureRequest{Kind: "anonymise", User: x.User, Fields: x.Field})
+func (x *eraseAnonymise) Run(ctx context.Context, env *environment) error {
+	return x.send(ctx, env, erasureRequest{Kind: "anonymise", User: x.User, Fields: x.Field})
 }
 
 type eraseEvents struct {
@@ -209,8 +213,8 @@ type eraseEvents struct {
 }
 
 // Run implements the command.
-func (x *eraseEvents) Run(ctx context.Context, c *adminConsole) error {
-	return x.send(ctx, c, erasureRequest{Kind: "events", Events: x.Event, Where: x.Where, From: x.From, To: x.To})
+func (x *eraseEvents) Run(ctx context.Context, env *environment) error {
+	return x.send(ctx, env, erasureRequest{Kind: "events", Events: x.Event, Where: x.Where, From: x.From, To: x.To})
 }
 
 type eraseField struct {
@@ -220,8 +224,8 @@ type eraseField struct {
 }
 
 // Run implements the command.
-func (x *eraseField) Run(ctx context.Context, c *adminConsole) error {
-	return x.send(ctx, c, erasureRequest{Kind: "field", Fields: x.Fields, Events: x.Event})
+func (x *eraseField) Run(ctx context.Context, env *environment) error {
+	return x.send(ctx, env, erasureRequest{Kind: "field", Fields: x.Fields, Events: x.Event})
 }
 
 type eraseAllow struct {
@@ -230,8 +234,8 @@ type eraseAllow struct {
 }
 
 // Run implements the command.
-func (x *eraseAllow) Run(ctx context.Context, c *adminConsole) error {
-	return x.send(ctx, c, erasureRequest{Kind: "allow", User: x.User})
+func (x *eraseAllow) Run(ctx context.Context, env *environment) error {
+	return x.send(ctx, env, erasureRequest{Kind: "allow", User: x.User})
 }
 
 type eraseJournal struct{}
@@ -244,31 +248,26 @@ func (eraseJournal) Help() string {
 }
 
 // Run implements the command.
-func (eraseJournal) Run(ctx context.Context, c *adminConsole) error {
+func (eraseJournal) Run(ctx context.Context, env *environment) error {
 	var answer struct{ Journal string }
-	if _, err := c.call(ctx, http.MethodGet, "/api/erasures/journal", nil, nil, &answer); err != nil {
+	if err := env.call(ctx, client.Request{Path: "/api/erasures/journal"}, &answer); err != nil {
 		return err
 	}
-	_, err := fmt.Fprint(c.Stdout, answer.Journal)
-	return err
+	return env.printf("%s", answer.Journal)
 }
 
 type eraseList struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *eraseList) Run(ctx context.Context, c *adminConsole) error {
+func (x *eraseList) Run(ctx context.Context, env *environment) error {
 	var answer struct {
 		Erasures []erasureStatus
 		Total    int
 	}
-	raw, err := c.call(ctx, http.MethodGet, "/api/erasures", nil, nil, &answer)
-	if err != nil {
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/erasures"}, &answer); done {
 		return err
-	}
-	if x.JSON {
-		return c.show(raw)
 	}
 	rows := [][]string{{"REQUESTED", "KIND", "STATE", "EVENTS", "FILES LEFT", "BACKUPS LEFT", "REFERENCE", "ID"}}
 	for _, e := range answer.Erasures {
@@ -278,9 +277,8 @@ func (x *eraseList) Run(ctx context.Context, c *adminConsole) error {
 			fmt.Sprint(e.FilesLeft), fmt.Sprint(e.BackupsLeft), e.Reference, e.ID,
 		})
 	}
-	if err := c.table(rows); err != nil {
+	if err := env.table(rows); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.Stdout, "%d requests\n", answer.Total)
-	return err
+	return env.printf("%d requests\n", answer.Total)
 }

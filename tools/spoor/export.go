@@ -3,14 +3,17 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
@@ -68,18 +71,18 @@ const maxTries = 5
 const maxLine = 8 << 20
 
 // Run implements the command.
-func (c *ExportCmd) Run(ctx context.Context, console *archiveConsole) (err error) {
+func (c *ExportCmd) Run(ctx context.Context, env *environment) (err error) {
 	if c.Resume && (c.Format != "ndjson" || c.Out == "-") {
 		return errors.New("--resume continues an ndjson file; name it with --out")
 	}
-	server, err := console.Connect(1)
+	if c.Name != "" {
+		return c.intoArchive(ctx, env)
+	}
+	server, err := env.connect(1, 2*time.Minute)
 	if err != nil {
 		return err
 	}
 	defer server.Close()
-	if c.Name != "" {
-		return c.intoRaw(ctx, server, console)
-	}
 	if c.Every != "" || c.Window != 0 || c.Delay != "" || c.IncludeLate {
 		return errors.New("--every, --window, --delay and --include-late need --name")
 	}
@@ -87,7 +90,7 @@ func (c *ExportCmd) Run(ctx context.Context, console *archiveConsole) (err error
 		From: c.From, To: c.To, Where: c.Where, Events: c.Event, Format: c.Format, Columns: c.Columns,
 		Limit: c.Limit,
 	}
-	out, before := console.Stdout, int64(0)
+	out, before := env.Stdout, int64(0)
 	if c.Out != "-" {
 		flags := os.O_CREATE | os.O_RDWR | os.O_TRUNC
 		if c.Resume {
@@ -112,22 +115,22 @@ func (c *ExportCmd) Run(ctx context.Context, console *archiveConsole) (err error
 	}
 	var done, total atomic.Int64
 	done.Store(before)
-	total.Store(c.count(ctx, server, console))
-	stop := console.bar(func() (int64, int64) { return done.Load(), total.Load() })
+	total.Store(c.count(ctx, server, env))
+	stop := env.bar(func() (int64, int64) { return done.Load(), total.Load() })
 	err = c.copy(ctx, server, request, out, &done)
 	stop()
 	if err == nil && c.Out != "-" && c.Format == "ndjson" {
-		_, _ = fmt.Fprintf(console.Stderr, "%s events in %s\n", render.Count(done.Load()), c.Out)
+		env.notef("%s events in %s\n", render.Count(done.Load()), c.Out)
 	}
 	return err
 }
 
 // count returns the number of events for the progress bar, or 0 if it is unknown.
-func (c *ExportCmd) count(ctx context.Context, server *client.Client, console *archiveConsole) int64 {
-	if !console.Terminal || c.Format != "ndjson" || len(c.Event) > 0 || strings.ContainsAny(c.Where, "#\n") {
+func (c *ExportCmd) count(ctx context.Context, server *client.Client, env *environment) int64 {
+	if !env.StderrTerminal || c.Format != "ndjson" || len(c.Event) > 0 || strings.ContainsAny(c.Where, "#\n") {
 		return 0
 	}
-	text := "trend count of any from " + quoted(c.From, "1900-01-01") + " to " + quoted(c.To, "2199-12-31")
+	text := fmt.Sprintf("trend count of any from %q to %q", cmp.Or(c.From, "1900-01-01"), cmp.Or(c.To, "2199-12-31"))
 	if c.Where != "" {
 		text += " where (" + c.Where + ")"
 	}
@@ -144,20 +147,13 @@ func (c *ExportCmd) count(ctx context.Context, server *client.Client, console *a
 	return int64(c.Limit)
 }
 
-func quoted(text, otherwise string) string {
-	if text == "" {
-		text = otherwise
-	}
-	return `"` + text + `"`
-}
-
 // copy writes the response to out. An interrupted ndjson export resumes after the last complete
 // line.
 func (c *ExportCmd) copy(ctx context.Context, server *client.Client, request call, out io.Writer,
 	done *atomic.Int64,
 ) error {
 	for tries := 0; ; tries++ {
-		body, err := server.Stream(ctx, "/api/events/export", request)
+		body, err := server.Open(ctx, client.Request{Method: http.MethodPost, Path: "/api/events/export", Body: request})
 		if err != nil {
 			return err
 		}

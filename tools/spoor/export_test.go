@@ -11,11 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"spoor/tools/internal/client"
 )
 
 // exporting is a server with some events, which cuts its answers off.
@@ -55,9 +52,7 @@ func (e *exporting) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func export(t *testing.T, e *exporting, c ExportCmd) error {
 	s := httptest.NewServer(e)
 	defer s.Close()
-	return c.Run(context.Background(), &archiveConsole{Stdout: &bytes.Buffer{}, Stderr: &bytes.Buffer{}, Connect: func(n int) (*client.Client, error) {
-		return client.New(client.Options{Server: s.URL, Connections: n, RetryFor: time.Second})
-	}})
+	return c.Run(context.Background(), &environment{globals: globals{Server: s.URL}, Stdout: &bytes.Buffer{}, Stderr: &bytes.Buffer{}})
 }
 
 func TestAnExportThatIsCutOffGoesOnBehindItsLastWholeLine(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -41,78 +42,68 @@ func (featurePut) Help() string {
 }
 
 // Run implements the command.
-func (x *featurePut) Run(ctx context.Context, c *adminConsole) error {
-	body, err := json.Marshal(struct {
+func (x *featurePut) Run(ctx context.Context, env *environment) error {
+	body := struct {
 		Definition  string  `json:"definition"`
 		Description *string `json:"description,omitempty"`
-	}{x.Definition, x.Description})
-	if err != nil {
-		return err
-	}
+	}{x.Definition, x.Description}
 	var saved struct{ Warnings []string }
-	if _, err := c.call(ctx, http.MethodPut, featurePath(x.Name, ""), nil, body, &saved); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPut, Path: featurePath(x.Name, ""), Body: body}, &saved); err != nil {
 		return err
 	}
-	c.warn(saved.Warnings)
-	_, err = fmt.Fprintf(c.Stdout, "Saved %s. See it for somebody: spoor feature of USER\n", render.Printable(x.Name))
-	return err
+	env.warn(saved.Warnings)
+	return env.printf("Saved %s. See it for somebody: spoor feature of USER\n", render.Printable(x.Name))
 }
 
 type featureList struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *featureList) Run(ctx context.Context, c *adminConsole) error {
+func (x *featureList) Run(ctx context.Context, env *environment) error {
 	var all struct {
 		Features []struct{ Name, Definition, Description string }
 	}
-	return c.list(ctx, "/api/features", x.JSON, &all, "No features. Create one: spoor feature put orders_30d 'count of purchase last 30d'", func() [][]string {
-		rows := [][]string{{"NAME", "DEFINITION", "DESCRIPTION"}}
-		for _, f := range all.Features {
-			rows = append(rows, []string{f.Name, f.Definition, f.Description})
-		}
-		return rows
-	})
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/features"}, &all); done {
+		return err
+	}
+	rows := [][]string{{"NAME", "DEFINITION", "DESCRIPTION"}}
+	for _, f := range all.Features {
+		rows = append(rows, []string{f.Name, f.Definition, f.Description})
+	}
+	return env.list(rows, "No features. Create one: spoor feature put orders_30d 'count of purchase last 30d'")
 }
 
 type featurePreview struct {
 	Definition string `arg:"" help:"What it measures, such as 'count of purchase last 30d'."`
-	JSON       bool   `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *featurePreview) Run(ctx context.Context, c *adminConsole) error {
-	body, err := json.Marshal(map[string]string{"definition": x.Definition})
-	if err != nil {
-		return err
-	}
+func (x *featurePreview) Run(ctx context.Context, env *environment) error {
 	var p struct {
-		People, WithValue int64
-		Numbers           *struct{ Min, LowerQuartile, Median, UpperQuartile, Max float64 }
-		Values            []struct {
-			Value  any
-			People int64
+		Persons   int64 `json:"people"`
+		WithValue int64
+		Numbers   *struct{ Min, LowerQuartile, Median, UpperQuartile, Max float64 }
+		Values    []struct {
+			Value   any
+			Persons int64 `json:"people"`
 		}
 		Warnings []string
 	}
-	answer, err := c.call(ctx, http.MethodPost, featurePath("preview", "/preview"), nil, body, &p)
-	if err != nil {
+	if done, err := x.ask(ctx, env, client.Request{Method: http.MethodPost, Path: featurePath("preview", "/preview"), Body: map[string]string{"definition": x.Definition}}, &p); done {
 		return err
 	}
-	if x.JSON {
-		return c.show(answer)
-	}
-	c.warn(p.Warnings)
-	_, _ = fmt.Fprintf(c.Stdout, "%s of %s have a value.\n", render.Count(p.WithValue), describePersons(p.People))
+	env.warn(p.Warnings)
+	env.printf("%s of %s have a value.\n", render.Count(p.WithValue), describePersons(p.Persons))
 	if n := p.Numbers; n != nil {
-		_, _ = fmt.Fprintf(c.Stdout, "Half of them have %.6g to %.6g, the median is %.6g, and the largest %.6g.\n", n.LowerQuartile, n.UpperQuartile, n.Median, n.Max)
+		env.printf("Half of them have %.6g to %.6g, the median is %.6g, and the largest %.6g.\n", n.LowerQuartile, n.UpperQuartile, n.Median, n.Max)
 	}
 	rows := [][]string{{"VALUE", "PEOPLE"}}
 	for _, v := range p.Values {
-		rows = append(rows, []string{featureText(v.Value), render.Count(v.People)})
+		rows = append(rows, []string{featureText(v.Value), render.Count(v.Persons)})
 	}
-	return c.table(rows)
+	return env.table(rows)
 }
 
 // featureText writes a value of a feature.
@@ -134,33 +125,29 @@ func featureText(v any) string {
 
 type featureOf struct {
 	User string `arg:"" help:"A userId or anonymousId."`
-	JSON bool   `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *featureOf) Run(ctx context.Context, c *adminConsole) error {
+func (x *featureOf) Run(ctx context.Context, env *environment) error {
 	var p struct {
 		Cohorts  []string
 		Features map[string]any
 	}
-	answer, err := c.call(ctx, http.MethodGet, "/api/persons/"+url.PathEscape(x.User), nil, nil, &p)
-	if err != nil {
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/persons/" + url.PathEscape(x.User)}, &p); done {
 		return err
-	}
-	if x.JSON {
-		return c.show(answer)
 	}
 	rows := [][]string{{"FEATURE", "VALUE"}}
 	for _, name := range slices.Sorted(maps.Keys(p.Features)) {
 		rows = append(rows, []string{name, featureText(p.Features[name])})
 	}
-	if err := c.table(rows); err != nil {
+	if err := env.table(rows); err != nil {
 		return err
 	}
 	if len(p.Cohorts) > 0 {
-		_, err = fmt.Fprintf(c.Stdout, "\nIn the cohorts %s\n", render.Printable(strings.Join(p.Cohorts, ", ")))
+		env.printf("\nIn the cohorts %s\n", render.Printable(strings.Join(p.Cohorts, ", ")))
 	}
-	return err
+	return nil
 }
 
 type featureDelete struct {
@@ -168,10 +155,7 @@ type featureDelete struct {
 }
 
 // Run implements the command.
-func (x *featureDelete) Run(ctx context.Context, c *adminConsole) error {
-	if _, err := c.call(ctx, http.MethodDelete, featurePath(x.Name, ""), nil, nil, nil); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(c.Stdout, "Deleted %s. Its events are still there.\n", render.Printable(x.Name))
-	return err
+func (x *featureDelete) Run(ctx context.Context, env *environment) error {
+	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: featurePath(x.Name, "")},
+		"Deleted %s. Its events are still there.\n", render.Printable(x.Name))
 }

@@ -8,11 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"spoor/server/archive/parquet"
 	"spoor/tools/internal/client"
@@ -41,17 +43,17 @@ const (
 )
 
 // Run implements the command.
-func (x *featureExport) Run(ctx context.Context, console *archiveConsole) (err error) {
+func (x *featureExport) Run(ctx context.Context, env *environment) (err error) {
 	labels, err := x.read()
 	if err != nil {
 		return fmt.Errorf("read %s: %w", x.Labels, err)
 	}
-	server, err := console.Connect(1)
+	server, err := env.connect(1, 2*time.Minute)
 	if err != nil {
 		return err
 	}
 	defer server.Close()
-	out := console.Stdout
+	out := env.Stdout
 	if x.Out != "-" {
 		f, err := os.OpenFile(x.Out+".part", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 		if err != nil {
@@ -67,11 +69,11 @@ func (x *featureExport) Run(ctx context.Context, console *archiveConsole) (err e
 		out = f
 	}
 	var done atomic.Int64
-	stop := console.bar(func() (int64, int64) { return done.Load(), int64(len(labels.rows)) })
+	stop := env.bar(func() (int64, int64) { return done.Load(), int64(len(labels.rows)) })
 	err = x.export(ctx, server, labels, out, &done)
 	stop()
 	if err == nil && x.Out != "-" {
-		_, _ = fmt.Fprintf(console.Stderr, "%s rows in %s\n", render.Count(done.Load()), x.Out)
+		env.notef("%s rows in %s\n", render.Count(done.Load()), x.Out)
 	}
 	return err
 }
@@ -202,7 +204,9 @@ func (x *featureExport) export(ctx context.Context, server *client.Client, label
 		if err != nil {
 			return err
 		}
-		answer, err := server.Convert(ctx, "/api/training-sets", args, "text/csv", body)
+		answer, err := server.Open(ctx, client.Request{
+			Method: http.MethodPost, Path: "/api/training-sets", Args: args, Header: http.Header{"Content-Type": {"text/csv"}}, Body: body,
+		})
 		if err != nil {
 			return hintKnown(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 
+	"spoor/server/analytics/flags"
 	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
@@ -29,35 +30,12 @@ func flagPath(name, what string) string { return "/api/flags/" + url.PathEscape(
 
 // flagStatus is a flag, as in the API.
 type flagStatus struct {
-	Name        string
-	Description string
-	Disabled    bool
-	Variants    []struct{ Name string }
-	Default     string
-	Rules       []flagRule
-	Stale       string
-	Changed     string
-	ChangedBy   string
-	Comment     string
-	History     []struct {
-		Changed, ChangedBy, Comment string
-		Flag                        *flagStatus
-	}
+	flags.Flag
+	Stale string
 }
 
-type flagRule struct {
-	Where    string
-	Variant  string
-	Percent  *float64
-	Decision *struct{ Variant string }
-	Split    []struct {
-		Variant string
-		Percent float64
-	}
-}
-
-// String says who gets what, such as "on for 10% of people with plan = "pro"".
-func (r *flagRule) String() string {
+// describeRule says who gets what, such as "on for 10% of people with plan = "pro"".
+func describeRule(r *flags.Rule) string {
 	who := "everybody"
 	if r.Where != "" {
 		who = "people with " + r.Where
@@ -75,27 +53,21 @@ func (r *flagRule) String() string {
 	return cmp.Or(r.Variant, "on") + " for " + who
 }
 
-// summary describes the rules in one line.
-func (f *flagStatus) summary() string {
+// flagSummary describes the rules in one line.
+func flagSummary(f *flags.Flag) string {
 	if f.Disabled {
 		return "disabled"
 	}
 	var rules []string
 	for i := range f.Rules {
 		if f.Rules[i].Decision == nil {
-			rules = append(rules, f.Rules[i].String())
+			rules = append(rules, describeRule(&f.Rules[i]))
 		}
 	}
 	if len(rules) == 0 {
 		return cmp.Or(f.Default, "off") + " for everybody"
 	}
 	return strings.Join(rules, "; ")
-}
-
-func (c *adminConsole) flag(ctx context.Context, name string) (*flagStatus, []byte, error) {
-	var f flagStatus
-	answer, err := c.call(ctx, http.MethodGet, flagPath(name, ""), nil, nil, &f)
-	return &f, answer, err
 }
 
 type flagPut struct {
@@ -116,28 +88,23 @@ func (flagPut) Help() string {
 }
 
 // Run implements the command.
-func (x *flagPut) Run(ctx context.Context, c *adminConsole) error {
-	settings, err := x.settings(ctx, c)
-	if err != nil {
-		return err
-	}
-	body, err := json.Marshal(settings)
+func (x *flagPut) Run(ctx context.Context, env *environment) error {
+	settings, err := x.settings(ctx, env)
 	if err != nil {
 		return err
 	}
 	var saved flagStatus
-	if _, err := c.call(ctx, http.MethodPut, flagPath(x.Name, ""), nil, body, &saved); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPut, Path: flagPath(x.Name, ""), Body: settings}, &saved); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.Stdout, "Saved %s: %s.\n", render.Printable(x.Name), render.Printable(saved.summary()))
-	return err
+	return env.printf("Saved %s: %s.\n", render.Printable(x.Name), render.Printable(flagSummary(&saved.Flag)))
 }
 
 // settings returns the flag to save. It keeps the variants of an existing one.
-func (x *flagPut) settings(ctx context.Context, c *adminConsole) (map[string]any, error) {
+func (x *flagPut) settings(ctx context.Context, env *environment) (map[string]any, error) {
 	settings := map[string]any{}
 	if x.File != "" {
-		text, err := c.readFile(x.File)
+		text, err := env.readFile(x.File)
 		if err != nil {
 			return nil, err
 		}
@@ -146,25 +113,10 @@ func (x *flagPut) settings(ctx context.Context, c *adminConsole) (map[string]any
 		}
 		return settings, nil
 	}
-	_, answer, err := c.flag(ctx, x.Name)
-	isNew := client.IsNotFound(err)
-	switch {
-	case isNew:
-	case err != nil:
+	if err := env.call(ctx, client.Request{Path: flagPath(x.Name, "")}, &settings); err != nil && !client.IsNotFound(err) {
 		return nil, err
-	default:
-		if err := json.Unmarshal(answer, &settings); err != nil {
-			return nil, err
-		}
 	}
-	rule := map[string]any{}
-	if x.Percent != nil {
-		rule["percent"] = *x.Percent
-	}
-	if x.Where != "" {
-		rule["where"] = x.Where
-	}
-	settings["rules"] = []any{rule}
+	settings["rules"] = []flags.Rule{{Percent: x.Percent, Where: x.Where}}
 	settings["comment"] = x.Comment
 	if x.Description != "" {
 		settings["description"] = x.Description
@@ -173,46 +125,47 @@ func (x *flagPut) settings(ctx context.Context, c *adminConsole) (map[string]any
 }
 
 type flagList struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *flagList) Run(ctx context.Context, c *adminConsole) error {
+func (x *flagList) Run(ctx context.Context, env *environment) error {
 	var all struct{ Flags []flagStatus }
-	return c.list(ctx, "/api/flags", x.JSON, &all, "No flags. Create one: spoor flag put new-checkout --percent 10", func() [][]string {
-		rows := [][]string{{"NAME", "WHO GETS WHAT", "DESCRIPTION"}}
-		for i := range all.Flags {
-			f := &all.Flags[i]
-			rows = append(rows, []string{f.Name, f.summary(), cmp.Or(f.Stale, f.Description)})
-		}
-		return rows
-	})
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/flags"}, &all); done {
+		return err
+	}
+	rows := [][]string{{"NAME", "WHO GETS WHAT", "DESCRIPTION"}}
+	for _, f := range all.Flags {
+		rows = append(rows, []string{f.Name, flagSummary(&f.Flag), cmp.Or(f.Stale, f.Description)})
+	}
+	return env.list(rows, "No flags. Create one: spoor flag put new-checkout --percent 10")
 }
 
 type flagShow struct {
 	Name string `arg:"" help:"Name of the flag."`
-	JSON bool   `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *flagShow) Run(ctx context.Context, c *adminConsole) error {
-	f, answer, err := c.flag(ctx, x.Name)
-	if err != nil {
+func (x *flagShow) Run(ctx context.Context, env *environment) error {
+	var f flagStatus
+	if done, err := x.ask(ctx, env, client.Request{Path: flagPath(x.Name, "")}, &f); done {
 		return err
 	}
-	if x.JSON {
-		return c.show(answer)
-	}
-	_, _ = fmt.Fprintf(c.Stdout, "%s: %s\n", render.Printable(f.Name), render.Printable(f.summary()))
+	env.printf("%s: %s\n", render.Printable(f.Name), render.Printable(flagSummary(&f.Flag)))
 	if f.Description != "" {
-		_, _ = fmt.Fprintln(c.Stdout, render.Printable(f.Description))
+		env.printf("%s\n", render.Printable(f.Description))
 	}
-	rows := [][]string{{"CHANGED", "BY", "WHO GOT WHAT", "WHY"}, {f.Changed, f.ChangedBy, f.summary(), inOneLine(f.Comment)}}
+	rows := [][]string{{"CHANGED", "BY", "WHO GOT WHAT", "WHY"}, {f.Changed, f.ChangedBy, flagSummary(&f.Flag), inOneLine(f.Comment)}}
 	for _, version := range f.History {
-		rows = append(rows, []string{version.Changed, version.ChangedBy, version.Flag.summary(), inOneLine(version.Comment)})
+		var earlier flags.Flag
+		if err := json.Unmarshal(version.Flag, &earlier); err != nil {
+			return err
+		}
+		rows = append(rows, []string{version.Changed, version.ChangedBy, flagSummary(&earlier), inOneLine(version.Comment)})
 	}
-	_, _ = fmt.Fprintln(c.Stdout)
-	return c.table(rows)
+	env.printf("\n")
+	return env.table(rows)
 }
 
 type flagCheck struct {
@@ -221,14 +174,14 @@ type flagCheck struct {
 }
 
 // Run implements the command.
-func (x *flagCheck) Run(ctx context.Context, c *adminConsole) error {
+func (x *flagCheck) Run(ctx context.Context, env *environment) error {
 	var found struct {
 		Variant string
 		Reason  string
 		Rule    int
 		Known   bool
 	}
-	if _, err := c.call(ctx, http.MethodGet, flagPath(x.Name, "/check"), url.Values{"user": {x.User}}, nil, &found); err != nil {
+	if err := env.call(ctx, client.Request{Path: flagPath(x.Name, "/check"), Args: url.Values{"user": {x.User}}}, &found); err != nil {
 		return err
 	}
 	why := "no rule applies"
@@ -241,8 +194,7 @@ func (x *flagCheck) Run(ctx context.Context, c *adminConsole) error {
 	if !found.Known {
 		why += "; there are no events or traits of this user yet"
 	}
-	_, err := fmt.Fprintf(c.Stdout, "%s: %s\n", render.Printable(found.Variant), why)
-	return err
+	return env.printf("%s: %s\n", render.Printable(found.Variant), why)
 }
 
 type flagDisable struct {
@@ -250,8 +202,8 @@ type flagDisable struct {
 }
 
 // Run implements the command.
-func (x *flagDisable) Run(ctx context.Context, c *adminConsole) error {
-	return c.switchFlag(ctx, x.Name, true, "Disabled. Apps have it within a second.")
+func (x *flagDisable) Run(ctx context.Context, env *environment) error {
+	return env.switchFlag(ctx, x.Name, true, "Disabled. Apps have it within a second.")
 }
 
 type flagEnable struct {
@@ -259,30 +211,19 @@ type flagEnable struct {
 }
 
 // Run implements the command.
-func (x *flagEnable) Run(ctx context.Context, c *adminConsole) error {
-	return c.switchFlag(ctx, x.Name, false, "Enabled.")
+func (x *flagEnable) Run(ctx context.Context, env *environment) error {
+	return env.switchFlag(ctx, x.Name, false, "Enabled.")
 }
 
-func (c *adminConsole) switchFlag(ctx context.Context, name string, isDisabled bool, done string) error {
-	_, answer, err := c.flag(ctx, name)
-	if err != nil {
-		return err
-	}
-	settings := map[string]any{}
-	if err := json.Unmarshal(answer, &settings); err != nil {
+func (env *environment) switchFlag(ctx context.Context, name string, isDisabled bool, done string) error {
+	var settings map[string]any
+	if err := env.call(ctx, client.Request{Path: flagPath(name, "")}, &settings); err != nil {
 		return err
 	}
 	settings["disabled"] = isDisabled
 	settings["comment"] = ""
-	body, err := json.Marshal(settings)
-	if err != nil {
-		return err
-	}
-	if _, err := c.call(ctx, http.MethodPut, flagPath(name, ""), nil, body, nil); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(c.Stdout, done)
-	return err
+	return env.do(ctx, client.Request{Method: http.MethodPut, Path: flagPath(name, ""), Body: settings},
+		"%s\n", done)
 }
 
 type flagUndo struct {
@@ -290,13 +231,12 @@ type flagUndo struct {
 }
 
 // Run implements the command.
-func (x *flagUndo) Run(ctx context.Context, c *adminConsole) error {
+func (x *flagUndo) Run(ctx context.Context, env *environment) error {
 	var f flagStatus
-	if _, err := c.call(ctx, http.MethodPost, flagPath(x.Name, "/undo"), nil, nil, &f); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPost, Path: flagPath(x.Name, "/undo")}, &f); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(c.Stdout, "Restored %s: %s.\n", render.Printable(x.Name), render.Printable(f.summary()))
-	return err
+	return env.printf("Restored %s: %s.\n", render.Printable(x.Name), render.Printable(flagSummary(&f.Flag)))
 }
 
 type flagDelete struct {
@@ -309,10 +249,7 @@ func (flagDelete) Help() string {
 }
 
 // Run implements the command.
-func (x *flagDelete) Run(ctx context.Context, c *adminConsole) error {
-	if _, err := c.call(ctx, http.MethodDelete, flagPath(x.Name, ""), nil, nil, nil); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(c.Stdout, "Deleted %s.\n", render.Printable(x.Name))
-	return err
+func (x *flagDelete) Run(ctx context.Context, env *environment) error {
+	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: flagPath(x.Name, "")},
+		"Deleted %s.\n", render.Printable(x.Name))
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"github.com/dustin/go-humanize"
 	"strconv"
 	"strings"
 	"time"
@@ -30,38 +31,13 @@ func (d *dayDuration) UnmarshalText(text []byte) error {
 // byteSize is the value of a flag for a size, such as 256MiB, 1GB or 4096.
 type byteSize int64
 
-var byteUnits = []struct {
-	name  string
-	bytes float64
-}{
-	{"KiB", 1 << 10},
-	{"MiB", 1 << 20},
-	{"GiB", 1 << 30},
-	{"TiB", 1 << 40},
-	{"kB", 1e3},
-	{"KB", 1e3},
-	{"MB", 1e6},
-	{"GB", 1e9},
-	{"TB", 1e12},
-	{"B", 1},
-}
-
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *byteSize) UnmarshalText(text []byte) error {
-	number := strings.TrimSpace(string(text))
-	unit := 1.0
-	for _, u := range byteUnits {
-		if rest, ok := strings.CutSuffix(number, u.name); ok {
-			number = strings.TrimSpace(rest)
-			unit = u.bytes
-			break
-		}
-	}
-	v, err := strconv.ParseFloat(number, 64)
-	if err != nil || !(v >= 0) || v*unit > 1<<50 {
+	size, err := humanize.ParseBytes(strings.TrimSpace(string(text)))
+	if err != nil || size > 1<<50 {
 		return fmt.Errorf("invalid size %q; write 256MiB or 1GB", text)
 	}
-	*s = byteSize(v * unit)
+	*s = byteSize(size)
 	return nil
 }
 
@@ -71,4 +47,14 @@ func (s byteSize) String() string {
 		return strconv.FormatInt(int64(s>>20), 10) + "MiB"
 	}
 	return strconv.FormatInt(int64(s), 10) + "B"
+}
+
+// checkDates checks the values of flags for days. They may be empty.
+func checkDates(dates ...string) error {
+	for _, date := range dates {
+		if _, err := time.Parse(time.DateOnly, date); err != nil && date != "" {
+			return fmt.Errorf("invalid date %q; write it as 2026-05-01", date)
+		}
+	}
+	return nil
 }

@@ -51,7 +51,7 @@ func (importCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *importCmd) Run(ctx context.Context, env *environment, g *globals) (err error) {
+func (c *importCmd) Run(ctx context.Context, env *environment) (err error) {
 	if c.Batch < 1 || c.Batch > importer.MaxBatchLines {
 		return usageError{fmt.Errorf("--batch must be 1 to %d, got %d", importer.MaxBatchLines, c.Batch)}
 	}
@@ -103,7 +103,7 @@ func (c *importCmd) Run(ctx context.Context, env *environment, g *globals) (err 
 		defer func() { err = errors.Join(err, w.Flush(), f.Close()) }()
 		config.RejectsTo = w
 	}
-	summary, err := c.send(ctx, env, g, config, sources, meter{bytes: max(total, 0)})
+	summary, err := c.send(ctx, env, config, sources, meter{bytes: max(total, 0)})
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (c *importCmd) Run(ctx context.Context, env *environment, g *globals) (err 
 }
 
 // send imports the sources, shows a progress bar and prints the summary.
-func (f *sendFlags) send(ctx context.Context, env *environment, g *globals, config importer.Config,
+func (f *sendFlags) send(ctx context.Context, env *environment, config importer.Config,
 	sources []importer.Source, m meter,
 ) (importer.Summary, error) {
 	if f.Connections < 1 || f.Connections > importer.MaxConnections {
@@ -129,7 +129,7 @@ func (f *sendFlags) send(ctx context.Context, env *environment, g *globals, conf
 	if f.RetryFor == 0 {
 		f.RetryFor = -1 // 0 would mean the client's default
 	}
-	c, err := g.connect(f.Connections, f.RetryFor)
+	c, err := env.connect(f.Connections, f.RetryFor)
 	if err != nil {
 		return importer.Summary{}, err
 	}
@@ -182,20 +182,14 @@ func (f *sendFlags) print(env *environment, s importer.Summary) error {
 		return json.NewEncoder(env.Stdout).Encode(s)
 	}
 	for _, r := range s.Rejects {
-		if _, err := fmt.Fprintf(env.Stderr, "%s: %s (%s)\n", r.Place(), render.Printable(r.Message),
-			render.Printable(r.Code)); err != nil {
-			return err
-		}
+		env.notef("%s: %s (%s)\n", r.Place(), render.Printable(r.Message),
+			render.Printable(r.Code))
 	}
 	if more := s.Rejected - int64(len(s.Rejects)); more > 0 {
-		if _, err := fmt.Fprintf(env.Stderr, "and %s more rejected\n", render.Count(more)); err != nil {
-			return err
-		}
+		env.notef("and %s more rejected\n", render.Count(more))
 	}
 	for _, warning := range s.Warnings {
-		if _, err := fmt.Fprintf(env.Stderr, "warning: %s\n", render.Printable(warning)); err != nil {
-			return err
-		}
+		env.notef("warning: %s\n", render.Printable(warning))
 	}
 	rate := ""
 	if s.Seconds > 0 {
@@ -205,8 +199,7 @@ func (f *sendFlags) print(env *environment, s importer.Summary) error {
 	if s.Skipped > 0 {
 		skipped = fmt.Sprintf(", and %s skipped by the mapping", render.Count(s.Skipped))
 	}
-	_, err := fmt.Fprintf(env.Stdout, "%s events in %s%s: %s accepted, %s duplicates, %s rejected%s\n",
+	return env.printf("%s events in %s%s: %s accepted, %s duplicates, %s rejected%s\n",
 		render.Count(s.Events), render.Duration(s.Seconds), rate, render.Count(s.Accepted), render.Count(s.Duplicates),
 		render.Count(s.Rejected), skipped)
-	return err
 }

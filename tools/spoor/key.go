@@ -5,10 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
-	"text/tabwriter"
-	"time"
 
 	"spoor/tools/internal/client"
 )
@@ -21,16 +21,21 @@ type keyCmd struct {
 	Revoke keyRevokeCmd `cmd:"" help:"Revoke an API key immediately."`
 }
 
-// keyRequestTime is the timeout of a request.
-const keyRequestTime = 30 * time.Second
+const keysPath = "/api/keys"
 
-func (g *globals) keyServer(ctx context.Context) (*client.Client, context.Context, context.CancelFunc, error) {
-	c, err := g.connect(1, keyRequestTime)
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, keyRequestTime)
-	return c, ctx, cancel, nil
+// apiKey is a key, as in the API.
+type apiKey struct {
+	Key         string   `json:"key,omitempty"` // only in the response that created it
+	ID          string   `json:"id,omitempty"`
+	Name        string   `json:"name,omitempty"`
+	Kind        string   `json:"kind"` // write, read, collect or admin
+	Source      string   `json:"source,omitempty"`
+	Made        string   `json:"made,omitempty"` // RFC 3339
+	Origins     []string `json:"origins,omitempty"`
+	Events      []string `json:"events,omitempty"`
+	Rate        float64  `json:"rate,omitempty"`         // per second
+	AddressRate float64  `json:"address_rate,omitempty"` // per second
+	Static      bool     `json:"static,omitempty"`       // set on the server's command line
 }
 
 type keyCreateCmd struct {
@@ -41,7 +46,7 @@ type keyCreateCmd struct {
 	Events      []string `help:"Event names that a write key may send; * matches any text." placeholder:"PATTERN"`
 	Rate        float64  `help:"Maximum events (write keys) or requests (other keys) per second." placeholder:"N"`
 	AddressRate float64  `help:"The same limit for each IP address." placeholder:"N"`
-	JSON        bool     `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -53,37 +58,29 @@ func (keyCreateCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *keyCreateCmd) Run(ctx context.Context, env *environment, g *globals) error {
-	srv, ctx, cancel, err := g.keyServer(ctx)
-	if err != nil {
-		return err
-	}
-	defer srv.Close()
-	defer cancel()
-	k, err := srv.MakeKey(ctx, client.Key{
+func (c *keyCreateCmd) Run(ctx context.Context, env *environment) error {
+	return createKey(ctx, env, c.jsonFlag, apiKey{
 		Name: c.Name, Kind: c.Kind, Source: c.Source, Origins: c.Origins, Events: c.Events, Rate: c.Rate,
 		AddressRate: c.AddressRate,
 	})
-	if err != nil {
-		return err
-	}
-	return printMade(env, k, c.JSON)
 }
 
-func printMade(env *environment, k client.Key, asJSON bool) error {
-	if asJSON {
+// createKey creates a key and prints it. It does not retry: nobody has seen a key whose response was lost.
+func createKey(ctx context.Context, env *environment, output jsonFlag, body any) error {
+	var k apiKey
+	if err := env.callOnce(ctx, client.Request{Method: http.MethodPost, Path: keysPath, Body: body}, &k); err != nil {
+		return err
+	}
+	if output.JSON {
 		return json.NewEncoder(env.Stdout).Encode(k)
 	}
-	_, err := fmt.Fprintf(env.Stderr, "%s key %s, id %s. Save it now; it is not shown again:\n", k.Kind, k.Name, k.ID)
-	if err == nil {
-		_, err = fmt.Fprintln(env.Stdout, k.Key)
-	}
-	return err
+	env.notef("%s key %s, id %s. Save it now; it is not shown again:\n", k.Kind, k.Name, k.ID)
+	return env.printf("%s\n", k.Key)
 }
 
 type keyRotateCmd struct {
 	Name string `arg:"" help:"Name of the key."`
-	JSON bool   `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -93,18 +90,8 @@ func (keyRotateCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *keyRotateCmd) Run(ctx context.Context, env *environment, g *globals) error {
-	srv, ctx, cancel, err := g.keyServer(ctx)
-	if err != nil {
-		return err
-	}
-	defer srv.Close()
-	defer cancel()
-	k, err := srv.RotateKey(ctx, c.Name)
-	if err != nil {
-		return err
-	}
-	return printMade(env, k, c.JSON)
+func (c *keyRotateCmd) Run(ctx context.Context, env *environment) error {
+	return createKey(ctx, env, c.jsonFlag, map[string]string{"rotate": c.Name})
 }
 
 type keyListCmd struct {
@@ -118,40 +105,29 @@ func (keyListCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *keyListCmd) Run(ctx context.Context, env *environment, g *globals) error {
-	srv, ctx, cancel, err := g.keyServer(ctx)
-	if err != nil {
+func (c *keyListCmd) Run(ctx context.Context, env *environment) error {
+	var all struct {
+		Keys     []apiKey
+		Warnings []string // about keys that the server cannot read
+	}
+	if err := env.call(ctx, client.Request{Path: keysPath}, &all); err != nil {
 		return err
 	}
-	defer srv.Close()
-	defer cancel()
-	keys, warnings, err := srv.Keys(ctx)
-	if err != nil {
-		return err
-	}
-	for _, w := range warnings {
-		_, _ = fmt.Fprintln(env.Stderr, "spoor: warning from the server:", w)
-	}
+	env.warn(all.Warnings)
 	if c.JSON {
 		out := json.NewEncoder(env.Stdout)
-		for _, k := range keys {
+		for _, k := range all.Keys {
 			if err := out.Encode(k); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	if len(keys) == 0 {
-		_, err := fmt.Fprintln(env.Stdout, "No API keys. Create one: spoor key create --kind admin --name ops")
-		return err
+	rows := [][]string{{"ID", "NAME", "KIND", "SOURCE", "CREATED", "RESTRICTIONS"}}
+	for _, k := range all.Keys {
+		rows = append(rows, []string{k.ID, printable(k.Name), k.Kind, cmp.Or(printable(k.Source), "-"), cmp.Or(k.Made, "-"), mayOf(k)})
 	}
-	out := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(out, "ID\tNAME\tKIND\tSOURCE\tCREATED\tRESTRICTIONS")
-	for _, k := range keys {
-		_, _ = fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\t%s\n", k.ID, printable(k.Name), k.Kind,
-			cmp.Or(printable(k.Source), "-"), cmp.Or(k.Made, "-"), mayOf(k))
-	}
-	return out.Flush()
+	return env.list(rows, "No API keys. Create one: spoor key create --kind admin --name ops")
 }
 
 // printable quotes a name that a terminal or a script could misread.
@@ -164,7 +140,7 @@ func printable(name string) string {
 }
 
 // mayOf describes the limits of a key.
-func mayOf(k client.Key) string {
+func mayOf(k apiKey) string {
 	var parts []string
 	if len(k.Origins) > 0 {
 		parts = append(parts, "from "+strings.Join(k.Origins, ","))
@@ -192,16 +168,6 @@ func (keyRevokeCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *keyRevokeCmd) Run(ctx context.Context, env *environment, g *globals) error {
-	srv, ctx, cancel, err := g.keyServer(ctx)
-	if err != nil {
-		return err
-	}
-	defer srv.Close()
-	defer cancel()
-	if err := srv.RevokeKey(ctx, c.ID); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(env.Stdout, "revoked", c.ID)
-	return err
+func (c *keyRevokeCmd) Run(ctx context.Context, env *environment) error {
+	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: keysPath + "/" + url.PathEscape(c.ID)}, "revoked %s\n", c.ID)
 }

@@ -9,14 +9,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 
 	"github.com/alecthomas/kong"
 	"golang.org/x/term"
@@ -32,8 +31,10 @@ const (
 	exitRejected = 3
 )
 
-// environment is what a command reads from and writes to.
+// environment is what a command reads from and writes to: the terminal, and the server that the global flags name.
 type environment struct {
+	globals
+
 	Stdin  io.Reader
 	Stdout io.Writer
 	Stderr io.Writer
@@ -43,6 +44,9 @@ type environment struct {
 	StdoutTerminal bool
 	StderrTerminal bool
 	Width          int // columns of the terminal; 0 if there is none
+
+	read     client.Versions // so that a command never overwrites a change that it has not seen
+	writeErr error           // the first one of printf
 }
 
 func main() {
@@ -85,7 +89,7 @@ func run(ctx context.Context, env *environment, args []string) (code int) {
 	var c commands
 	parser, err := newParser(&c, env)
 	if err != nil {
-		_, _ = fmt.Fprintln(env.Stderr, "spoor:", err)
+		env.notef("spoor: %v\n", err)
 		return exitFailed
 	}
 	if len(args) > 0 && args[0] == completeCommand {
@@ -103,24 +107,12 @@ func run(ctx context.Context, env *environment, args []string) (code int) {
 		return report(env, parsed, usageError{explainUsage(parsed, err)})
 	}
 	parsed.BindTo(ctx, (*context.Context)(nil))
-	parsed.Bind(env, &c.Global, &adminConsole{
-		Server: c.Global.Server,
-		Stdin:  env.Stdin, Stdout: env.Stdout, Stderr: env.Stderr,
-		Connect: func() (*client.Client, error) { return c.Global.connect(1, time.Minute) },
-	}, &archiveConsole{
-		Stdout: env.Stdout, Stderr: env.Stderr, Terminal: env.StderrTerminal,
-		Connect: func(connections int) (*client.Client, error) { return c.Global.connect(connections, 2*time.Minute) },
-	}, &clusterConsole{
-		Stdin: env.Stdin, Stdout: env.Stdout, Terminal: env.StdoutTerminal,
-		Connect: func(server string, retryFor time.Duration) (*client.Client, error) {
-			g := c.Global
-			if server != "" {
-				g.Server = server
-			}
-			return g.connect(1, retryFor)
-		},
-	})
-	if err := parsed.Run(); err != nil {
+	command := *env
+	command.globals = c.Global
+	command.read = client.Versions{}
+	parsed.Bind(&command)
+	err = parsed.Run()
+	if err := cmp.Or(err, command.writeErr); err != nil {
 		return report(env, parsed, err)
 	}
 	return exitDone
@@ -138,7 +130,7 @@ func report(env *environment, parsed *kong.Context, err error) int {
 		return exitRejected
 	}
 	if !errors.Is(err, errReported) {
-		_, _ = fmt.Fprintln(env.Stderr, "spoor:", err)
+		env.notef("spoor: %v\n", err)
 	}
 	var usage usageError
 	if !errors.As(err, &usage) {
@@ -148,6 +140,6 @@ func report(env *environment, parsed *kong.Context, err error) int {
 	if parsed != nil && parsed.Selected() != nil {
 		command += " " + parsed.Selected().Path()
 	}
-	_, _ = fmt.Fprintf(env.Stderr, "Try: %s --help\n", command)
+	env.notef("Try: %s --help\n", command)
 	return exitUsage
 }

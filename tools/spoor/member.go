@@ -3,15 +3,14 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"spoor/server/core/auth"
+	"spoor/tools/internal/client"
 )
 
 // memberCmd groups the commands for people with an account.
@@ -44,24 +43,16 @@ type memberList struct {
 }
 
 type memberListCmd struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *memberListCmd) Run(ctx context.Context, c *adminConsole) error {
+func (x *memberListCmd) Run(ctx context.Context, env *environment) error {
 	var list memberList
-	if _, err := c.call(ctx, http.MethodGet, "/api/members", nil, nil, &list); err != nil {
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/members"}, &list); done {
 		return err
 	}
-	if x.JSON {
-		return json.NewEncoder(c.Stdout).Encode(list)
-	}
-	if len(list.Members)+len(list.Invitations) == 0 {
-		_, err := fmt.Fprintln(c.Stdout, "No members. Invite one: spoor member invite anna@shop.example --role owner")
-		return err
-	}
-	out := tabwriter.NewWriter(c.Stdout, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(out, "EMAIL\tNAME\tROLE\tTWO-FACTOR\tLAST SIGN-IN")
+	rows := [][]string{{"EMAIL", "NAME", "ROLE", "TWO-FACTOR", "LAST SIGN-IN"}}
 	for _, m := range list.Members {
 		role := m.Role
 		if m.Disabled {
@@ -75,12 +66,12 @@ func (x *memberListCmd) Run(ctx context.Context, c *adminConsole) error {
 		if !m.LastSignIn.IsZero() {
 			last = m.LastSignIn.Local().Format(time.DateTime)
 		}
-		_, _ = fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\n", m.Email, cmp.Or(printable(m.Name), "-"), role, twoFactor, last)
+		rows = append(rows, []string{m.Email, cmp.Or(printable(m.Name), "-"), role, twoFactor, last})
 	}
 	for _, i := range list.Invitations {
-		_, _ = fmt.Fprintf(out, "%s\t-\t%s (invited)\t-\t-\n", cmp.Or(i.Email, "-"), i.Role)
+		rows = append(rows, []string{cmp.Or(i.Email, "-"), "-", i.Role + " (invited)", "-", "-"})
 	}
-	return out.Flush()
+	return env.list(rows, "No members. Invite one: spoor member invite anna@shop.example --role owner")
 }
 
 type memberInviteCmd struct {
@@ -95,32 +86,23 @@ func (memberInviteCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *memberInviteCmd) Run(ctx context.Context, c *adminConsole) error {
-	return c.printLink(ctx, "/api/invitations", map[string]any{"email": x.Email, "role": x.Role})
+func (x *memberInviteCmd) Run(ctx context.Context, env *environment) error {
+	return env.printLink(ctx, "/api/invitations", map[string]any{"email": x.Email, "role": x.Role})
 }
 
 // printLink creates an invitation and prints its link.
-func (c *adminConsole) printLink(ctx context.Context, path string, request map[string]any) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
+func (env *environment) printLink(ctx context.Context, path string, request map[string]any) error {
 	var made struct {
 		Token string    `json:"token"`
 		Ends  time.Time `json:"ends"`
 	}
-	if _, err := c.call(ctx, http.MethodPost, path, nil, body, &made); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPost, Path: path, Body: request}, &made); err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(c.Stderr, "Send this link to the member. It works once, until %s:\n", made.Ends.Local().Format(time.DateTime)); err != nil {
-		return err
-	}
-	if _, err := fmt.Fprintln(c.Stdout, invitationLink(c.Server, made.Token)); err != nil {
-		return err
-	}
-	if server, err := url.Parse(c.Server); err == nil && auth.IsLoopback(server.Host) {
-		_, err = fmt.Fprintf(c.Stderr, "For another machine, replace %s by the address at which it reaches the server.\n", server.Host)
-		return err
+	env.notef("Send this link to the member. It works once, until %s:\n", made.Ends.Local().Format(time.DateTime))
+	env.printf("%s\n", invitationLink(env.Server, made.Token))
+	if server, err := url.Parse(env.Server); err == nil && auth.IsLoopback(server.Host) {
+		env.notef("For another machine, replace %s by the address at which it reaches the server.\n", server.Host)
 	}
 	return nil
 }
@@ -131,9 +113,9 @@ func invitationLink(server, token string) string {
 }
 
 // findMember returns the member with an email address.
-func (c *adminConsole) findMember(ctx context.Context, email string) (*member, error) {
+func (env *environment) findMember(ctx context.Context, email string) (*member, error) {
 	var list memberList
-	if _, err := c.call(ctx, http.MethodGet, "/api/members", nil, nil, &list); err != nil {
+	if err := env.call(ctx, client.Request{Path: "/api/members"}, &list); err != nil {
 		return nil, err
 	}
 	for _, m := range list.Members {
@@ -150,20 +132,13 @@ type memberRoleCmd struct {
 }
 
 // Run implements the command.
-func (x *memberRoleCmd) Run(ctx context.Context, c *adminConsole) error {
-	m, err := c.findMember(ctx, x.Email)
+func (x *memberRoleCmd) Run(ctx context.Context, env *environment) error {
+	m, err := env.findMember(ctx, x.Email)
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(map[string]string{"role": x.Role})
-	if err != nil {
-		return err
-	}
-	if _, err := c.call(ctx, http.MethodPut, "/api/members/"+url.PathEscape(m.ID), nil, body, &struct{}{}); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(c.Stdout, "%s is now %s.\n", m.Email, x.Role)
-	return err
+	return env.do(ctx, client.Request{Method: http.MethodPut, Path: "/api/members/" + url.PathEscape(m.ID), Body: map[string]string{"role": x.Role}},
+		"%s is now %s.\n", m.Email, x.Role)
 }
 
 type memberResetCmd struct {
@@ -172,12 +147,12 @@ type memberResetCmd struct {
 }
 
 // Run implements the command.
-func (x *memberResetCmd) Run(ctx context.Context, c *adminConsole) error {
-	m, err := c.findMember(ctx, x.Email)
+func (x *memberResetCmd) Run(ctx context.Context, env *environment) error {
+	m, err := env.findMember(ctx, x.Email)
 	if err != nil {
 		return err
 	}
-	return c.printLink(ctx, "/api/members/"+url.PathEscape(m.ID)+"/reset", map[string]any{"two_factor_off": x.TwoFactorOff})
+	return env.printLink(ctx, "/api/members/"+url.PathEscape(m.ID)+"/reset", map[string]any{"two_factor_off": x.TwoFactorOff})
 }
 
 type memberRemoveCmd struct {
@@ -186,19 +161,16 @@ type memberRemoveCmd struct {
 }
 
 // Run implements the command.
-func (x *memberRemoveCmd) Run(ctx context.Context, c *adminConsole) error {
-	m, err := c.findMember(ctx, x.Email)
+func (x *memberRemoveCmd) Run(ctx context.Context, env *environment) error {
+	m, err := env.findMember(ctx, x.Email)
 	if err != nil {
 		return err
 	}
 	if !x.Yes {
-		if err := c.confirm(fmt.Sprintf("%s can no longer sign in. Dashboards and saved queries stay.", m.Email)); err != nil {
+		if err := env.confirm(fmt.Sprintf("%s can no longer sign in. Dashboards and saved queries stay.", m.Email)); err != nil {
 			return err
 		}
 	}
-	if _, err := c.call(ctx, http.MethodDelete, "/api/members/"+url.PathEscape(m.ID), nil, nil, &struct{}{}); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(c.Stdout, "%s has no account any more.\n", m.Email)
-	return err
+	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: "/api/members/" + url.PathEscape(m.ID)},
+		"%s has no account any more.\n", m.Email)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"net/http"
+	"spoor/tools/internal/client"
 )
 
 // PolicyCmd groups the policy commands.
@@ -14,12 +15,8 @@ type PolicyCmd struct {
 type policyShow struct{}
 
 // Run implements the command.
-func (*policyShow) Run(ctx context.Context, c *adminConsole) error {
-	answer, err := c.call(ctx, http.MethodGet, "/api/policy", nil, nil, nil)
-	if err != nil {
-		return err
-	}
-	return c.show(answer)
+func (*policyShow) Run(ctx context.Context, env *environment) error {
+	return env.showResponse(ctx, client.Request{Path: "/api/policy"})
 }
 
 type policyPut struct {
@@ -27,14 +24,10 @@ type policyPut struct {
 }
 
 // Run implements the command.
-func (x *policyPut) Run(ctx context.Context, c *adminConsole) error {
-	body, err := c.readFile(x.File)
+func (x *policyPut) Run(ctx context.Context, env *environment) error {
+	body, err := env.readFile(x.File)
 	if err != nil {
 		return err
 	}
-	answer, err := c.call(ctx, http.MethodPut, "/api/policy", nil, body, nil)
-	if err != nil {
-		return err
-	}
-	return c.show(answer)
+	return env.showResponse(ctx, client.Request{Method: http.MethodPut, Path: "/api/policy", Body: body})
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"spoor/server/access/privacy"
+	"spoor/tools/internal/client"
 )
 
 // privacyCmd groups the commands for requests of people about their data.
@@ -28,30 +28,22 @@ type privacyCmd struct {
 }
 
 type privacyListCmd struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *privacyListCmd) Run(ctx context.Context, c *adminConsole) error {
+func (x *privacyListCmd) Run(ctx context.Context, env *environment) error {
 	var list struct {
 		Requests []privacy.Request `json:"requests"`
 	}
-	answer, err := c.call(ctx, http.MethodGet, "/api/privacy/requests", nil, nil, &list)
-	if err != nil {
-		return err
-	}
-	if x.JSON {
-		return c.show(answer)
-	}
-	if len(list.Requests) == 0 {
-		_, err := fmt.Fprintln(c.Stdout, "No requests.")
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/privacy/requests"}, &list); done {
 		return err
 	}
 	rows := [][]string{{"ID", "KIND", "USER", "REFERENCE", "DUE", "STATE"}}
 	for _, r := range list.Requests {
 		rows = append(rows, []string{r.ID, r.Kind, cmp.Or(r.User, "-"), cmp.Or(r.Reference, "-"), r.Due.Format(time.DateOnly), r.State})
 	}
-	return c.table(rows)
+	return env.list(rows, "No requests.")
 }
 
 type privacyRequestCmd struct {
@@ -61,17 +53,13 @@ type privacyRequestCmd struct {
 }
 
 // Run implements the command.
-func (x *privacyRequestCmd) Run(ctx context.Context, c *adminConsole) error {
-	body, err := json.Marshal(map[string]string{"kind": x.Kind, "user": x.User, "reference": x.Reference})
-	if err != nil {
-		return err
-	}
+func (x *privacyRequestCmd) Run(ctx context.Context, env *environment) error {
+	body := map[string]string{"kind": x.Kind, "user": x.User, "reference": x.Reference}
 	var made privacy.Request
-	if _, err := c.call(ctx, http.MethodPost, "/api/privacy/requests", nil, body, &made); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPost, Path: "/api/privacy/requests", Body: body}, &made); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.Stdout, "%s is due on %s\n", made.ID, made.Due.Format(time.DateOnly))
-	return err
+	return env.printf("%s is due on %s\n", made.ID, made.Due.Format(time.DateOnly))
 }
 
 type privacyCopyCmd struct {
@@ -80,13 +68,13 @@ type privacyCopyCmd struct {
 }
 
 // Run implements the command.
-func (x *privacyCopyCmd) Run(ctx context.Context, c *adminConsole) error {
-	server, err := c.Connect()
+func (x *privacyCopyCmd) Run(ctx context.Context, env *environment) error {
+	server, err := env.connect(1, time.Minute)
 	if err != nil {
 		return err
 	}
 	defer server.Close()
-	body, err := server.Download(ctx, "/api/users/"+url.PathEscape(x.User)+"/copy")
+	body, err := server.Open(ctx, client.Request{Path: "/api/users/" + url.PathEscape(x.User) + "/copy"})
 	if err != nil {
 		return err
 	}
@@ -99,8 +87,7 @@ func (x *privacyCopyCmd) Run(ctx context.Context, c *adminConsole) error {
 	if err = errors.Join(err, file.Close()); err != nil {
 		return errors.Join(err, os.Remove(x.Out))
 	}
-	_, err = fmt.Fprintln(c.Stdout, x.Out)
-	return err
+	return env.printf("%s\n", x.Out)
 }
 
 type privacyFinishCmd struct {
@@ -111,22 +98,18 @@ type privacyFinishCmd struct {
 }
 
 // Run implements the command.
-func (x *privacyFinishCmd) Run(ctx context.Context, c *adminConsole) error {
+func (x *privacyFinishCmd) Run(ctx context.Context, env *environment) error {
 	if !x.Yes && !x.Refuse {
-		if err := c.confirm("If this is a deletion, the user is deleted with all events. That cannot be undone."); err != nil {
+		if err := env.confirm("If this is a deletion, the user is deleted with all events. That cannot be undone."); err != nil {
 			return err
 		}
 	}
-	body, err := json.Marshal(map[string]any{"refuse": x.Refuse, "note": x.Note})
-	if err != nil {
-		return err
-	}
+	body := map[string]any{"refuse": x.Refuse, "note": x.Note}
 	var done privacy.Request
-	if _, err := c.call(ctx, http.MethodPost, "/api/privacy/requests/"+url.PathEscape(x.ID)+"/finish", nil, body, &done); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPost, Path: "/api/privacy/requests/" + url.PathEscape(x.ID) + "/finish", Body: body}, &done); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.Stdout, "%s: %s\n", done.Kind, done.State)
-	return err
+	return env.printf("%s: %s\n", done.Kind, done.State)
 }
 
 type privacyCertificateCmd struct {
@@ -134,12 +117,8 @@ type privacyCertificateCmd struct {
 }
 
 // Run implements the command.
-func (x *privacyCertificateCmd) Run(ctx context.Context, c *adminConsole) error {
-	answer, err := c.call(ctx, http.MethodGet, "/api/privacy/requests/"+url.PathEscape(x.ID)+"/certificate", nil, nil, nil)
-	if err != nil {
-		return err
-	}
-	return c.show(answer)
+func (x *privacyCertificateCmd) Run(ctx context.Context, env *environment) error {
+	return env.showResponse(ctx, client.Request{Path: "/api/privacy/requests/" + url.PathEscape(x.ID) + "/certificate"})
 }
 
 type privacyVerifyCmd struct {
@@ -147,7 +126,7 @@ type privacyVerifyCmd struct {
 }
 
 // Run implements the command.
-func (x *privacyVerifyCmd) Run(c *adminConsole) error {
+func (x *privacyVerifyCmd) Run(env *environment) error {
 	text, err := os.ReadFile(x.File)
 	if err != nil {
 		return err
@@ -163,30 +142,26 @@ func (x *privacyVerifyCmd) Run(c *adminConsole) error {
 	if err != nil {
 		return err
 	}
-	if err := json.NewEncoder(c.Stdout).Encode(certificate); err != nil {
+	if err := json.NewEncoder(env.Stdout).Encode(certificate); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.Stderr, "The signature is valid. Compare its key with that of the server, GET /api/privacy/key:\n%x\n", key)
-	return err
+	env.notef("The signature is valid. Compare its key with that of the server, GET /api/privacy/key:\n%x\n", key)
+	return nil
 }
 
 type privacyScanCmd struct{}
 
 // Run implements the command.
-func (x *privacyScanCmd) Run(ctx context.Context, c *adminConsole) error {
+func (x *privacyScanCmd) Run(ctx context.Context, env *environment) error {
 	var found struct {
 		Findings []privacy.Finding `json:"findings"`
 	}
-	if _, err := c.call(ctx, http.MethodGet, "/api/privacy/scan", nil, nil, &found); err != nil {
-		return err
-	}
-	if len(found.Findings) == 0 {
-		_, err := fmt.Fprintln(c.Stdout, "No personal data found in a sample of the events.")
+	if err := env.call(ctx, client.Request{Path: "/api/privacy/scan"}, &found); err != nil {
 		return err
 	}
 	rows := [][]string{{"PROPERTY", "LOOKS LIKE"}}
 	for _, f := range found.Findings {
 		rows = append(rows, []string{f.Field, f.Class})
 	}
-	return c.table(rows)
+	return env.list(rows, "No personal data found in a sample of the events.")
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"spoor/server/ingestion/importer"
@@ -22,10 +22,7 @@ type meter struct {
 
 // show draws a progress bar on a terminal until stop is called.
 func (m meter) show(env *environment, progress func() importer.Progress) (stop func()) {
-	if !env.StderrTerminal {
-		return func() {}
-	}
-	return redraw(env.Stderr, func(elapsed time.Duration) string {
+	return env.redraw(func(elapsed time.Duration) string {
 		p := progress()
 		line := fmt.Sprintf("%s events, %s/s", render.Count(p.Events), render.Count(int64(float64(p.Events)/elapsed.Seconds())))
 		if m.events > 0 {
@@ -45,8 +42,11 @@ func estimate(done, total int64, elapsed time.Duration) string {
 	return fmt.Sprintf(" %s, %s left", progressBar(share), remaining.Round(time.Second))
 }
 
-// redraw keeps a line on a terminal up to date until stop is called, which erases it.
-func redraw(terminal io.Writer, line func(elapsed time.Duration) string) (stop func()) {
+// redraw keeps a line on a terminal up to date until stop is called, which erases it. Without a terminal, it does nothing.
+func (env *environment) redraw(line func(elapsed time.Duration) string) (stop func()) {
+	if !env.StderrTerminal {
+		return func() {}
+	}
 	begin := time.Now()
 	done := make(chan struct{})
 	var drawer sync.WaitGroup
@@ -56,10 +56,10 @@ func redraw(terminal io.Writer, line func(elapsed time.Duration) string) (stop f
 		for {
 			select {
 			case <-done:
-				_, _ = fmt.Fprint(terminal, "\r\x1b[K")
+				env.notef("\r\x1b[K")
 				return
 			case <-ticker.C:
-				_, _ = fmt.Fprintf(terminal, "\r%s\x1b[K", line(time.Since(begin)))
+				env.notef("\r%s\x1b[K", line(time.Since(begin)))
 			}
 		}
 	})
@@ -84,30 +84,19 @@ func withProgress[T any](ctx context.Context, env *environment, server *client.C
 		return ask(ctx)
 	}
 	id := rand.Text()
-	watch, stop := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		shown := false
-		for wait := progressAfter; ; wait = progressEvery {
-			select {
-			case <-watch.Done():
-				if shown {
-					_, _ = fmt.Fprint(env.Stderr, "\r\x1b[K")
-				}
-				return
-			case <-time.After(wait):
-			}
-			if share, ok, err := server.Progress(watch, id); err == nil && ok {
-				shown = true
-				_, _ = fmt.Fprintf(env.Stderr, "\r%s", progressBar(share))
-			}
+	watch, cancel := context.WithCancel(ctx)
+	defer env.redraw(func(elapsed time.Duration) string {
+		if elapsed < progressAfter {
+			return ""
 		}
-	}()
-	answer, err := ask(client.WithQueryID(ctx, id))
-	stop()
-	<-ended
-	return answer, err
+		share, isRunning, _ := server.Progress(watch, id) // the query itself reports errors
+		if !isRunning {
+			return ""
+		}
+		return progressBar(share)
+	})()
+	defer cancel()
+	return ask(client.WithQueryID(ctx, id))
 }
 
 // progressBar draws a share between 0 and 1 as a bar with a percentage.
@@ -116,32 +105,21 @@ func progressBar(share float64) string {
 	return fmt.Sprintf("%s%s %3.0f %%", strings.Repeat("█", done), strings.Repeat("░", progressWidth-done), 100*share)
 }
 
-// shareBar returns a function that updates a progress bar, at most once per progressEvery, and a
-// function that removes it.
+// shareBar shows a progress bar for work that reports to told, until hide is called.
 func shareBar(env *environment) (told func(done, total int64), hide func()) {
-	if !env.StderrTerminal {
-		return func(int64, int64) {}, func() {}
-	}
-	var drawn time.Time
-	told = func(done, total int64) {
-		if now := time.Now(); total > 0 && now.Sub(drawn) >= progressEvery {
-			drawn = now
-			_, _ = fmt.Fprintf(env.Stderr, "\r%s", progressBar(float64(done)/float64(total)))
+	var latest atomic.Pointer[[2]int64]
+	told = func(done, total int64) { latest.Store(&[2]int64{done, total}) }
+	return told, env.redraw(func(time.Duration) string {
+		if p := latest.Load(); p != nil && p[1] > 0 {
+			return progressBar(float64(p[0]) / float64(p[1]))
 		}
-	}
-	return told, func() {
-		if !drawn.IsZero() {
-			_, _ = fmt.Fprint(env.Stderr, "\r\x1b[K")
-		}
-	}
+		return ""
+	})
 }
 
 // bar shows a progress bar on a terminal until stop is called.
-func (c *archiveConsole) bar(progress func() (done, total int64)) (stop func()) {
-	if !c.Terminal {
-		return func() {}
-	}
-	return redraw(c.Stderr, func(elapsed time.Duration) string {
+func (env *environment) bar(progress func() (done, total int64)) (stop func()) {
+	return env.redraw(func(elapsed time.Duration) string {
 		done, total := progress()
 		return render.Count(done) + " of " + render.Count(total) + estimate(done, total, elapsed)
 	})

@@ -3,12 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
-	"text/tabwriter"
+
+	"spoor/tools/internal/client"
 )
 
 // projectCmd groups the commands for projects.
@@ -19,34 +19,26 @@ type projectCmd struct {
 }
 
 type projectListCmd struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *projectListCmd) Run(ctx context.Context, c *adminConsole) error {
-	var list struct {
-		Default  bool `json:"default"`
-		Projects []struct {
-			Name  string `json:"name"`
-			Title string `json:"title"`
-		} `json:"projects"`
+func (x *projectListCmd) Run(ctx context.Context, env *environment) error {
+	var all struct {
+		Projects []struct{ Name, Title string }
 	}
-	if _, err := c.call(ctx, http.MethodGet, "/api/projects", nil, nil, &list); err != nil {
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/projects"}, &all); done {
 		return err
 	}
-	if x.JSON {
-		return json.NewEncoder(c.Stdout).Encode(list)
+	rows := [][]string{{"PROJECT", "TITLE", "URL"}, {"-", "Default project", env.Server}}
+	for _, p := range all.Projects {
+		rows = append(rows, []string{p.Name, printable(p.Title), env.projectURL(p.Name)})
 	}
-	out := tabwriter.NewWriter(c.Stdout, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintf(out, "PROJECT\tTITLE\tURL\n-\tDefault project\t%s\n", c.Server)
-	for _, p := range list.Projects {
-		_, _ = fmt.Fprintf(out, "%s\t%s\t%s\n", p.Name, printable(p.Title), c.projectURL(p.Name))
-	}
-	return out.Flush()
+	return env.table(rows)
 }
 
-func (c *adminConsole) projectURL(name string) string {
-	return strings.TrimRight(c.Server, "/") + "/p/" + url.PathEscape(name)
+func (env *environment) projectURL(name string) string {
+	return strings.TrimRight(env.Server, "/") + "/p/" + url.PathEscape(name)
 }
 
 type projectCreateCmd struct {
@@ -62,16 +54,10 @@ func (projectCreateCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *projectCreateCmd) Run(ctx context.Context, c *adminConsole) error {
-	body, err := json.Marshal(map[string]string{"title": cmp.Or(x.Title, x.Name)})
-	if err != nil {
-		return err
-	}
-	if _, err := c.call(ctx, http.MethodPut, "/api/projects/"+url.PathEscape(x.Name), nil, body, &struct{}{}); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(c.Stdout, c.projectURL(x.Name))
-	return err
+func (x *projectCreateCmd) Run(ctx context.Context, env *environment) error {
+	body := map[string]string{"title": cmp.Or(x.Title, x.Name)}
+	return env.do(ctx, client.Request{Method: http.MethodPut, Path: "/api/projects/" + url.PathEscape(x.Name), Body: body},
+		"%s\n", env.projectURL(x.Name))
 }
 
 type projectDeleteCmd struct {
@@ -80,18 +66,17 @@ type projectDeleteCmd struct {
 }
 
 // Run implements the command.
-func (x *projectDeleteCmd) Run(ctx context.Context, c *adminConsole) error {
+func (x *projectDeleteCmd) Run(ctx context.Context, env *environment) error {
 	if !x.Yes {
-		if err := c.confirm(fmt.Sprintf("Nobody can use %s any more, and its keys stop working. Its data stays on the disk.", x.Name)); err != nil {
+		if err := env.confirm(fmt.Sprintf("Nobody can use %s any more, and its keys stop working. Its data stays on the disk.", x.Name)); err != nil {
 			return err
 		}
 	}
 	var deleted struct {
 		Dir string `json:"kept_in"`
 	}
-	if _, err := c.call(ctx, http.MethodDelete, "/api/projects/"+url.PathEscape(x.Name), nil, nil, &deleted); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodDelete, Path: "/api/projects/" + url.PathEscape(x.Name)}, &deleted); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(c.Stdout, "Its data is in", deleted.Dir)
-	return err
+	return env.printf("Its data is in %s\n", deleted.Dir)
 }

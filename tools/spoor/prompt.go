@@ -13,6 +13,7 @@ import (
 
 	"github.com/peterh/liner"
 
+	"spoor/engine/query/parser"
 	"spoor/tools/internal/client"
 )
 
@@ -63,7 +64,7 @@ func (c *queryCmd) prompt(ctx context.Context, env *environment, server *client.
 	history := historyPath(os.UserConfigDir)
 	readHistory(state, history)
 
-	_, _ = fmt.Fprintf(env.Stdout, "%s at %s. \\h helps, \\q leaves.\n", "Spoor "+build().Version, server.Server())
+	env.printf("%s at %s. \\h helps, \\q leaves.\n", "Spoor "+build().Version, server.Server())
 	ask := func(text string) error {
 		// Restore the normal terminal mode while a query runs, so that Ctrl-C cancels it.
 		_ = cooked.ApplyMode()
@@ -81,7 +82,7 @@ const maxCompletionWait = time.Second
 
 // completeQuery returns the text before the completed word, the candidates, and the text after it.
 // pos counts characters.
-func completeQuery(ctx context.Context, complete func(context.Context, string, int) ([]client.Suggestion, error),
+func completeQuery(ctx context.Context, complete func(context.Context, string, int) ([]parser.Suggestion, error),
 	line string, pos int,
 ) (string, []string, string) {
 	ctx, cancel := context.WithTimeout(ctx, maxCompletionWait)
@@ -116,7 +117,7 @@ func converse(env *environment, lines lineReader, ask func(text string) error) e
 		line, err := lines.Prompt(prompt)
 		switch {
 		case errors.Is(err, io.EOF):
-			_, _ = fmt.Fprintln(env.Stdout)
+			env.printf("\n")
 			return nil
 		case errors.Is(err, liner.ErrPromptAborted):
 			parts = nil
@@ -141,7 +142,7 @@ func converse(env *environment, lines lineReader, ask func(text string) error) e
 		}
 		lines.AppendHistory(strings.ReplaceAll(text, "\n", " "))
 		if err := ask(text); err != nil && !errors.Is(err, errReported) {
-			_, _ = fmt.Fprintln(env.Stderr, "spoor:", err)
+			env.notef("spoor: %v\n", err)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/peterh/liner"
 	"github.com/stretchr/testify/require"
 
-	"spoor/tools/internal/client"
+	"spoor/engine/query/parser"
 )
 
 // typist types the lines and then leaves.
@@ -109,15 +109,15 @@ func TestTheHistoryIsKeptForItsPersonAlone(t *testing.T) {
 }
 
 func TestTabOffersWhatMayStandAtTheCursor(t *testing.T) {
-	complete := func(_ context.Context, text string, pos int) ([]client.Suggestion, error) {
+	complete := func(_ context.Context, text string, pos int) ([]parser.Suggestion, error) {
 		require.Equal(t, "funnel é -> vi", text[:pos])
-		return []client.Suggestion{{Text: "view", From: 13, To: pos}, {Text: "video", From: 13, To: pos}, {Text: "x", From: 0, To: pos}}, nil
+		return []parser.Suggestion{{Text: "view", From: 13, To: pos}, {Text: "video", From: 13, To: pos}, {Text: "x", From: 0, To: pos}}, nil
 	}
 	head, words, tail := completeQuery(context.Background(), complete, "funnel é -> vi within 7d", 14)
 	require.Equal(t, "funnel é -> ", head)
 	require.Equal(t, []string{"view", "video"}, words)
 	require.Equal(t, " within 7d", tail)
-	none := func(context.Context, string, int) ([]client.Suggestion, error) { return nil, io.ErrUnexpectedEOF }
+	none := func(context.Context, string, int) ([]parser.Suggestion, error) { return nil, io.ErrUnexpectedEOF }
 	head, words, tail = completeQuery(context.Background(), none, "abc", 1)
 	require.Equal(t, "a", head)
 	require.Empty(t, words)

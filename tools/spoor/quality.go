@@ -1,10 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"net/http"
-	"net/url"
+
+	"spoor/tools/internal/client"
 )
 
 // QualityCmd shows data quality.
@@ -16,14 +17,8 @@ type QualityCmd struct {
 }
 
 // Run implements the command.
-func (x *QualityCmd) Run(ctx context.Context, c *adminConsole) error {
-	args := url.Values{"hours": {fmt.Sprint(x.Hours)}}
-	if x.Event != "" {
-		args.Set("event", x.Event)
-	}
-	if x.Source != "" {
-		args.Set("source", x.Source)
-	}
+func (x *QualityCmd) Run(ctx context.Context, env *environment) error {
+	args := nonEmpty(map[string]string{"hours": fmt.Sprint(x.Hours), "event": x.Event, "source": x.Source})
 	if x.JSON {
 		args.Set("points", "1")
 	}
@@ -40,12 +35,8 @@ func (x *QualityCmd) Run(ctx context.Context, c *adminConsole) error {
 			Devices int
 		}
 	}
-	answer, err := c.call(ctx, http.MethodGet, "/api/quality", args, nil, &r)
-	if err != nil {
+	if done, err := (jsonFlag{x.JSON}).ask(ctx, env, client.Request{Path: "/api/quality", Args: args}, &r); done {
 		return err
-	}
-	if x.JSON {
-		return c.show(answer)
 	}
 	rows := [][]string{{
 		"EVENT", "SOURCE", "RECEIVED", "DUPLICATES", "LATE >1H", "FUTURE", "VIOLATING", "MISSING",
@@ -62,32 +53,17 @@ func (x *QualityCmd) Run(ctx context.Context, c *adminConsole) error {
 		}
 		rows = append(rows, row)
 	}
-	if err := c.table(rows); err != nil {
+	if err := env.table(rows); err != nil {
 		return err
 	}
 	for _, s := range r.Sources {
-		name := s.Source
-		if name == "" {
-			name = "(no source)"
-		}
-		if _, err := fmt.Fprintf(c.Stdout, "%s: last event received %s, 99 %% complete up to %s\n", name, s.Latest,
-			orUnknown(s.Watermark)); err != nil {
-			return err
-		}
+		name := cmp.Or(s.Source, "(no source)")
+		env.printf("%s: last event received %s, 99 %% complete up to %s\n", name, s.Latest,
+			cmp.Or(s.Watermark, "unknown"))
 	}
 	for _, user := range r.SharedUsers {
-		if _, err := fmt.Fprintf(c.Stdout,
-			"userId %q is linked to %d devices. If it is no single person: spoor person unlink %q\n",
-			user.UserID, user.Devices, user.UserID); err != nil {
-			return err
-		}
+		env.printf("userId %q is linked to %d devices. If it is no single person: spoor person unlink %q\n",
+			user.UserID, user.Devices, user.UserID)
 	}
 	return nil
-}
-
-func orUnknown(text string) string {
-	if text == "" {
-		return "unknown"
-	}
-	return text
 }

@@ -40,14 +40,6 @@ func (queryCmd) Help() string {
 // maxQueryBytes is the maximum length of a query from standard input.
 const maxQueryBytes = 1 << 20
 
-// table returns the options for showing results on this terminal.
-func (env *environment) table() render.Options {
-	return render.Options{
-		Format: render.Table, Width: env.Width,
-		Color: env.StdoutTerminal && env.Getenv("NO_COLOR") == "" && env.Getenv("TERM") != "dumb",
-	}
-}
-
 // queryText returns the query on the command line or from standard input. It is "" if there is none and standard
 // input is a terminal.
 func queryText(env *environment, words []string) (string, error) {
@@ -69,7 +61,7 @@ func queryText(env *environment, words []string) (string, error) {
 }
 
 // Run implements the command.
-func (c *queryCmd) Run(ctx context.Context, env *environment, g *globals) error {
+func (c *queryCmd) Run(ctx context.Context, env *environment) error {
 	text, err := queryText(env, c.Text)
 	if err != nil {
 		return err
@@ -83,7 +75,7 @@ func (c *queryCmd) Run(ctx context.Context, env *environment, g *globals) error 
 	if c.EngineFlags.SQL != "" || c.Engine != "" {
 		return c.askArchive(ctx, env, text)
 	}
-	server, err := g.connect(1, time.Minute)
+	server, err := env.connect(1, time.Minute)
 	if err != nil {
 		return err
 	}
@@ -102,9 +94,7 @@ func (c *queryCmd) ask(ctx context.Context, env *environment, server *client.Cli
 	if err != nil {
 		return queryFailed(env, text, err)
 	}
-	options := env.table()
-	options.Format = render.Format(c.Format)
-	return render.Answer(env.Stdout, env.Stderr, answer, options)
+	return env.printResult(answer, render.Format(c.Format))
 }
 
 // askArchive runs the query on another engine, or prints the SQL for it.
@@ -119,52 +109,47 @@ func (c *queryCmd) askArchive(ctx context.Context, env *environment, text string
 	} else {
 		answer, err = c.Ask(ctx, text)
 	}
-	var place *parser.Error
-	if errors.As(err, &place) {
-		return queryFailed(env, text, &client.Error{
-			Code: place.Code, Message: place.Message, Line: place.Line,
-			Column: place.Column, Hint: place.Hint,
-		})
-	}
 	if err != nil || answer == nil {
-		return err
+		return queryFailed(env, text, err)
 	}
-	options := env.table()
-	options.Format = render.Format(c.Format)
-	return render.Answer(env.Stdout, env.Stderr, answer, options)
+	return env.printResult(answer, render.Format(c.Format))
 }
 
 // layOut prints the formatted query.
 func layOut(env *environment, text string) error {
 	formatted, err := parser.Format(text)
-	var place *parser.Error
-	if errors.As(err, &place) {
-		return queryFailed(env, text, &client.Error{
-			Code: place.Code, Message: place.Message, Line: place.Line,
-			Column: place.Column, Hint: place.Hint,
-		})
-	}
 	if err != nil {
-		return err
+		return queryFailed(env, text, err)
 	}
-	_, err = fmt.Fprintln(env.Stdout, formatted)
-	return err
+	return env.printf("%s\n", formatted)
 }
 
 // queryFailed points to the position of an error in the query, if it has one.
 func queryFailed(env *environment, text string, err error) error {
 	var e *client.Error
-	if !errors.As(err, &e) {
+	if place, ok := errors.AsType[*parser.Error](err); ok {
+		e = &client.Error{Code: place.Code, Message: place.Message, Line: place.Line, Column: place.Column, Hint: place.Hint}
+		err = e
+	} else if !errors.As(err, &e) {
 		return err
 	}
 	caret := render.Caret(text, e.Line, e.Column)
 	if caret == "" {
 		return err
 	}
-	_, _ = fmt.Fprintf(env.Stderr, "%s\nspoor: line %d, column %d: %s\n", caret, e.Line, e.Column,
+	env.notef("%s\nspoor: line %d, column %d: %s\n", caret, e.Line, e.Column,
 		render.Printable(e.Message))
 	if e.Hint != "" {
-		_, _ = fmt.Fprintf(env.Stderr, "hint: %s\n", render.Printable(e.Hint))
+		env.notef("hint: %s\n", render.Printable(e.Hint))
 	}
 	return errReported
+}
+
+// printResult prints the result of a query.
+func (env *environment) printResult(result json.RawMessage, format render.Format) error {
+	return render.Answer(env.Stdout, env.Stderr, result, render.Options{Format: format, Width: env.Width, Color: env.hasColor()})
+}
+
+func (env *environment) hasColor() bool {
+	return env.StdoutTerminal && env.Getenv("NO_COLOR") == "" && env.Getenv("TERM") != "dumb"
 }

@@ -176,11 +176,11 @@ func TestACommandDoesNotOverwriteAChangeThatItHasNotSeen(t *testing.T) {
 	s := startServe(t, "--data", t.TempDir())
 	s.awaitReady()
 	const alert = `{"title":"%s","query":"trend count of any last 15m","condition":{"type":"above","value":9}}`
-	c := &adminConsole{Connect: func() (*client.Client, error) { return client.New(client.Options{Server: s.url}) }}
+	c := &environment{globals: globals{Server: s.url}, read: client.Versions{}}
 	for _, code := range []string{"name_taken", "changed"} {
-		_, _, _ = c.alert(t.Context(), "a") // the first time, there is none
+		_, _ = c.alert(t.Context(), "a") // the first time, there is none
 		s.must("", "PUT", "/api/alerts/a", fmt.Sprintf(alert, code))
-		_, err := c.call(t.Context(), "PUT", "/api/alerts/a", nil, fmt.Appendf(nil, alert, "stale"), nil)
+		err := c.call(t.Context(), client.Request{Method: "PUT", Path: "/api/alerts/a", Body: fmt.Appendf(nil, alert, "stale")}, nil)
 		var refused *client.Error
 		require.ErrorAs(t, err, &refused)
 		require.Equal(t, code, refused.Code)

@@ -76,9 +76,6 @@ type replaySummary struct {
 	Notices   []string `json:"notices,omitempty"`   // what the archive does not have
 }
 
-// replayProgress is the progress of a replay, in events.
-type replayProgress struct{ Done, Total int64 }
-
 // archiveReplay restores a store from its Parquet archive: the identity graph first, so that every
 // event finds its person, then events day by day. It can be repeated: stored events count as
 // duplicates.
@@ -102,10 +99,8 @@ func newReplay(store objstore.Store, c *client.Client, config replayConfig) *arc
 	return r
 }
 
-// Progress is safe for concurrent use.
-func (r *archiveReplay) Progress() replayProgress {
-	return replayProgress{r.done.Load(), r.total.Load()}
-}
+// Progress returns numbers of events. It is safe for concurrent use.
+func (r *archiveReplay) Progress() (done, total int64) { return r.done.Load(), r.total.Load() }
 
 // Run returns when everything is acknowledged, or at the first error. The summary is valid in both
 // cases.
@@ -378,14 +373,12 @@ Examples:
 }
 
 // Run implements the command.
-func (c *ReplayCmd) Run(ctx context.Context, console *archiveConsole) error {
+func (c *ReplayCmd) Run(ctx context.Context, env *environment) error {
 	if c.Connections < 1 || c.Connections > MaxConnections {
 		return fmt.Errorf("--connections must be 1 to %d, got %d", MaxConnections, c.Connections)
 	}
-	for _, date := range []string{c.From, c.To} {
-		if _, err := time.Parse(time.DateOnly, date); err != nil && date != "" {
-			return fmt.Errorf("invalid date %q; write it as 2026-05-01", date)
-		}
+	if err := checkDates(c.From, c.To); err != nil {
+		return err
 	}
 	if c.Rate < 0 {
 		return fmt.Errorf("--rate must not be negative, got %d", c.Rate)
@@ -401,7 +394,7 @@ func (c *ReplayCmd) Run(ctx context.Context, console *archiveConsole) error {
 	if err != nil {
 		return err
 	}
-	to, err := console.Connect(c.Connections)
+	to, err := env.connect(c.Connections, 2*time.Minute)
 	if err != nil {
 		return err
 	}
@@ -411,35 +404,35 @@ func (c *ReplayCmd) Run(ctx context.Context, console *archiveConsole) error {
 		Connections: c.Connections, PerSecond: c.Rate, Resume: c.Resume, Job: "replay-" + uuid.NewString(), Keys: keys,
 		OpenProject: func(name string) (objstore.Store, error) { return c.ofProject(c.Archive, name) },
 	})
-	stop := console.bar(func() (int64, int64) { p := run.Progress(); return p.Done, p.Total })
+	stop := env.bar(run.Progress)
 	sum, err := run.Run(ctx)
 	stop()
 	if err == nil && sum.LostRules > 0 {
 		err = fmt.Errorf("%s settings were not restored; see what was rejected", render.Count(sum.LostRules))
 	}
 	if c.JSON {
-		if perr := json.NewEncoder(console.Stdout).Encode(sum); perr != nil && err == nil {
+		if perr := json.NewEncoder(env.Stdout).Encode(sum); perr != nil && err == nil {
 			err = perr
 		}
 		return err
 	}
-	_, _ = fmt.Fprintf(console.Stdout, "%s events from %s days in %.1f s: %s accepted, %s duplicates, %s rejected; %s user ids\n",
+	env.printf("%s events from %s days in %.1f s: %s accepted, %s duplicates, %s rejected; %s user ids\n",
 		render.Count(sum.Events), render.Count(int64(sum.Days)), sum.Seconds, render.Count(sum.Accepted),
 		render.Count(sum.Duplicates), render.Count(sum.Rejected), render.Count(sum.Persons))
 	if c.Rebuild {
-		_, _ = fmt.Fprintf(console.Stdout, "%s settings, members, keys and dead letters\n", render.Count(sum.Rules))
+		env.printf("%s settings, members, keys and dead letters\n", render.Count(sum.Rules))
 	}
 	if len(sum.Projects) > 0 {
-		_, _ = fmt.Fprintln(console.Stdout, "Including the projects", strings.Join(sum.Projects, ", "))
+		env.printf("Including the projects %s\n", strings.Join(sum.Projects, ", "))
 	}
 	if len(sum.Notices) > 0 {
-		_, _ = fmt.Fprintln(console.Stdout, "Needs your attention (only an encrypted archive has secrets):")
+		env.printf("Needs your attention (only an encrypted archive has secrets):\n")
 	}
 	for _, text := range sum.Notices {
-		_, _ = fmt.Fprintln(console.Stdout, " ", text)
+		env.printf("  %s\n", text)
 	}
 	for _, why := range sum.Rejects {
-		_, _ = fmt.Fprintln(console.Stdout, "  rejected:", why)
+		env.printf("  rejected: %s\n", why)
 	}
 	return err
 }

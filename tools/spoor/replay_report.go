@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -41,46 +40,33 @@ type reportReplay struct {
 func (r *archiveReplay) reporting(ctx context.Context) (working context.Context, done func(error)) {
 	working, stop := context.WithCancelCause(ctx)
 	tell := func(ctx context.Context, state string, err error) (canceling, taken bool) {
-		p := r.Progress()
-		say := reportReplay{
-			Kind: "replay", Name: r.store.String(), Unit: "events", State: state, Done: p.Done,
-			Total: p.Total,
-		}
+		say := reportReplay{Kind: "replay", Name: r.store.String(), Unit: "events", State: state}
+		say.Done, say.Total = r.Progress()
 		if err != nil {
 			say.Error = err.Error()[:min(len(err.Error()), maxReportText)]
 		}
-		body, err := json.Marshal(say)
-		if err != nil {
-			return false, false
-		}
-		answer, err := r.client.Call(ctx, http.MethodPut, "/api/jobs/"+url.PathEscape(r.config.Job), nil, body)
+		var status struct{ State string }
+		err = r.client.Call(ctx, client.Request{Method: http.MethodPut, Path: "/api/jobs/" + url.PathEscape(r.config.Job), Body: say}, &status)
 		var refused *client.Error
 		if errors.As(err, &refused) {
 			return false, false
 		}
-		var status struct{ State string }
-		return err == nil && json.Unmarshal(answer, &status) == nil && status.State == "canceling", true
+		return status.State == "canceling", true
 	}
-	ended := make(chan struct{})
 	taken := true
 	var reporter sync.WaitGroup
 	reporter.Go(func() {
-		tick := time.NewTicker(reportEvery)
-		defer tick.Stop()
 		for taken {
 			var canceling bool
 			if canceling, taken = tell(working, "running", nil); canceling {
 				stop(ErrCanceled)
 			}
-			select {
-			case <-ended:
+			if client.Wait(working, reportEvery) != nil {
 				return
-			case <-tick.C:
 			}
 		}
 	})
 	return working, func(err error) {
-		close(ended)
 		canceled := working.Err() != nil
 		stop(nil)
 		reporter.Wait()

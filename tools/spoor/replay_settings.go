@@ -108,7 +108,7 @@ func withNotice(list []notice, d *metadata.Document) []notice {
 
 // rebuildProject creates a project, and rebuilds it from its own archive.
 func (r *archiveReplay) rebuildProject(ctx context.Context, project *metadata.Document) error {
-	if _, err := r.client.Call(ctx, http.MethodPut, "/api/projects/"+url.PathEscape(project.Name), nil, project.Content()); err != nil {
+	if err := r.client.Call(ctx, client.Request{Method: http.MethodPut, Path: "/api/projects/" + url.PathEscape(project.Name), Body: project.Content()}, nil); err != nil {
 		return err
 	}
 	store, err := r.config.OpenProject(project.Name)
@@ -165,7 +165,7 @@ func (r *archiveReplay) deletedIDs(ctx context.Context, p *archive.Part, done ma
 		return err
 	}
 	request := fmt.Appendf(nil, `{"kind":"events","events":[%q],"reference":"spoor replay"}`, deletedEvent)
-	if _, err := r.client.Call(ctx, http.MethodPost, "/api/erasures", nil, request); err != nil {
+	if err := r.client.Call(ctx, client.Request{Method: http.MethodPost, Path: "/api/erasures", Body: request}, nil); err != nil {
 		return err
 	}
 	return remember(r.config.Resume, p.Key)

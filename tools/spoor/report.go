@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,6 +9,9 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"spoor/server/analytics/reports"
+	"spoor/tools/internal/client"
 )
 
 const reportsPath = "/api/reports"
@@ -22,29 +24,16 @@ type reportCmd struct {
 }
 
 type reportListCmd struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
-}
-
-// reportStatus is a report, as in the API.
-type reportStatus struct {
-	Name, Title, Error string
-	Emails, Channels   []string
-	Next, Sent         time.Time
-	Failed             map[string]string
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *reportListCmd) Run(ctx context.Context, c *adminConsole) error {
-	var list struct{ Reports []reportStatus }
-	body, err := c.call(ctx, http.MethodGet, reportsPath, nil, nil, &list)
-	if err != nil {
+func (x *reportListCmd) Run(ctx context.Context, env *environment) error {
+	var list struct{ Reports []reports.Status }
+	if done, err := x.ask(ctx, env, client.Request{Path: reportsPath}, &list); done {
 		return err
 	}
-	if x.JSON {
-		_, err := fmt.Fprintf(c.Stdout, "%s\n", body)
-		return err
-	}
-	t := tabwriter.NewWriter(c.Stdout, 0, 0, 2, ' ', 0)
+	t := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "NAME\tTITLE\tTO\tLAST SENT\tNEXT")
 	for _, r := range list.Reports {
 		sent := "never"
@@ -74,17 +63,12 @@ func (reportSendCmd) Help() string {
 }
 
 // Run implements the command.
-func (x *reportSendCmd) Run(ctx context.Context, c *adminConsole) error {
-	body, err := json.Marshal(map[string][]string{"emails": x.To})
-	if err != nil {
-		return err
-	}
+func (x *reportSendCmd) Run(ctx context.Context, env *environment) error {
 	var result struct{ Sent int64 }
-	if _, err := c.call(ctx, http.MethodPost, reportsPath+"/"+url.PathEscape(x.Name)+"/test", nil, body, &result); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPost, Path: reportsPath + "/" + url.PathEscape(x.Name) + "/test", Body: map[string][]string{"emails": x.To}}, &result); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.Stdout, "Sent %s.\n", countOf(result.Sent, "message"))
-	return err
+	return env.printf("Sent %s.\n", countOf(result.Sent, "message"))
 }
 
 type reportDeleteCmd struct {
@@ -92,10 +76,7 @@ type reportDeleteCmd struct {
 }
 
 // Run implements the command.
-func (x *reportDeleteCmd) Run(ctx context.Context, c *adminConsole) error {
-	if _, err := c.call(ctx, http.MethodDelete, reportsPath+"/"+url.PathEscape(x.Name), nil, nil, nil); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(c.Stdout, "Deleted the report %s.\n", x.Name)
-	return err
+func (x *reportDeleteCmd) Run(ctx context.Context, env *environment) error {
+	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: reportsPath + "/" + url.PathEscape(x.Name)},
+		"Deleted the report %s.\n", x.Name)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"spoor/tools/internal/client"
 	"strconv"
 	"strings"
 	"time"
@@ -73,20 +74,16 @@ func keptText(days int) string {
 }
 
 type retentionShow struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *retentionShow) Run(ctx context.Context, c *adminConsole) error {
+func (x *retentionShow) Run(ctx context.Context, env *environment) error {
 	var a retentionAnswer
-	raw, err := c.call(ctx, http.MethodGet, "/api/retention", nil, nil, &a)
-	if err != nil {
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/retention"}, &a); done {
 		return err
 	}
-	if x.JSON {
-		return c.show(raw)
-	}
-	return c.retention(&a, "at the next midnight UTC")
+	return env.retention(&a, "at the next midnight UTC")
 }
 
 type retentionSet struct {
@@ -97,11 +94,11 @@ type retentionSet struct {
 	DryRun  bool              `help:"Show what would be deleted, and change nothing."`
 	Now     bool              `help:"Delete expired events at once, instead of after 24 hours."`
 	Yes     bool              `help:"Do not ask."`
-	JSON    bool              `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *retentionSet) Run(ctx context.Context, c *adminConsole) error {
+func (x *retentionSet) Run(ctx context.Context, env *environment) error {
 	rules := struct {
 		Default int            `json:"default"`
 		Events  map[string]int `json:"events,omitempty"`
@@ -123,12 +120,8 @@ func (x *retentionSet) Run(ctx context.Context, c *adminConsole) error {
 	if rules.Local, err = daysOf(x.Local); err != nil {
 		return fmt.Errorf("--local: %w", err)
 	}
-	body, err := json.Marshal(rules)
-	if err != nil {
-		return err
-	}
 	if !x.DryRun && !x.Yes {
-		if err := x.confirm(ctx, c, body); err != nil {
+		if err := x.confirm(ctx, env, rules); err != nil {
 			return err
 		}
 	}
@@ -140,28 +133,24 @@ func (x *retentionSet) Run(ctx context.Context, c *adminConsole) error {
 		args.Set("now", "1")
 	}
 	var a retentionAnswer
-	raw, err := c.call(ctx, http.MethodPut, "/api/retention", args, body, &a)
-	if err != nil {
+	if done, err := x.ask(ctx, env, client.Request{Method: http.MethodPut, Path: "/api/retention", Args: args, Body: rules}, &a); done {
 		return err
-	}
-	if x.JSON {
-		return c.show(raw)
 	}
 	when := "now"
 	if x.DryRun {
 		when = "with this setting"
 	}
-	return c.retention(&a, when)
+	return env.retention(&a, when)
 }
 
 // confirm shows which events the rules would delete, if any, and asks whether to go on.
-func (x *retentionSet) confirm(ctx context.Context, c *adminConsole, rules []byte) error {
+func (x *retentionSet) confirm(ctx context.Context, env *environment, rules any) error {
 	args := url.Values{"dryRun": {"1"}}
 	if x.Now {
 		args.Set("now", "1")
 	}
 	var preview retentionAnswer
-	if _, err := c.call(ctx, http.MethodPut, "/api/retention", args, rules, &preview); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPut, Path: "/api/retention", Args: args, Body: rules}, &preview); err != nil {
 		return err
 	}
 	if len(preview.Expiring) == 0 {
@@ -173,34 +162,30 @@ func (x *retentionSet) confirm(ctx context.Context, c *adminConsole, rules []byt
 	} else {
 		text += "Nothing is deleted before " + timeText(preview.DeletesAt) + ". Until then, spoor retention undo keeps them."
 	}
-	return c.confirm(text)
+	return env.confirm(text)
 }
 
 type retentionUndo struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *retentionUndo) Run(ctx context.Context, c *adminConsole) error {
+func (x *retentionUndo) Run(ctx context.Context, env *environment) error {
 	var now struct {
 		DeletesAt time.Time
 		Previous  json.RawMessage
 	}
-	if _, err := c.call(ctx, http.MethodGet, "/api/retention", nil, nil, &now); err != nil {
+	if err := env.call(ctx, client.Request{Path: "/api/retention"}, &now); err != nil {
 		return err
 	}
 	if now.DeletesAt.IsZero() {
 		return errors.New("there is nothing to undo: no change of the retention is waiting to delete events")
 	}
 	var a retentionAnswer
-	raw, err := c.call(ctx, http.MethodPut, "/api/retention", nil, now.Previous, &a)
-	if err != nil {
+	if done, err := x.ask(ctx, env, client.Request{Method: http.MethodPut, Path: "/api/retention", Body: now.Previous}, &a); done {
 		return err
 	}
-	if x.JSON {
-		return c.show(raw)
-	}
-	return c.retention(&a, "now")
+	return env.retention(&a, "now")
 }
 
 func timeText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
@@ -217,39 +202,32 @@ func daysOf(text string) (int, error) {
 	return days, nil
 }
 
-func (c *adminConsole) retention(a *retentionAnswer, when string) error {
+func (env *environment) retention(a *retentionAnswer, when string) error {
 	rows := [][]string{{"EVENTS", "KEPT", "FIRST DAY"}, {"all others", keptText(a.Default), a.First}}
 	for name, days := range a.Events {
 		rows = append(rows, []string{name, keptText(days), a.Firsts[name]})
 	}
-	if err := c.table(rows); err != nil {
+	if err := env.table(rows); err != nil {
 		return err
 	}
 	if a.Dedupe > 0 || a.DedupeFirst != "" {
-		if _, err := fmt.Fprintf(c.Stdout, "Duplicates are recognized %s, now from %s on.\n",
+		env.printf("Duplicates are recognized %s, now from %s on.\n",
 			map[bool]string{true: "forever", false: "for " + keptText(a.Dedupe)}[a.Dedupe == 0],
-			a.DedupeFirst); err != nil {
-			return err
-		}
+			a.DedupeFirst)
 	}
 	if a.Local > 0 {
-		if _, err := fmt.Fprintf(c.Stdout, "Nodes with an archive keep events on local disks for %s; older events are in object storage.\n", keptText(a.Local)); err != nil {
-			return err
-		}
+		env.printf("Nodes with an archive keep events on local disks for %s; older events are in object storage.\n", keptText(a.Local))
 	}
 	if !a.DeletesAt.IsZero() {
 		when = "on " + timeText(a.DeletesAt) + ", unless you run spoor retention undo"
 	}
 	if len(a.Expiring) == 0 {
-		_, err := fmt.Fprintf(c.Stdout, "Nothing expires %s.\n", when)
-		return err
+		return env.printf("Nothing expires %s.\n", when)
 	}
-	if _, err := fmt.Fprintf(c.Stdout, "\nExpires %s:\n", when); err != nil {
-		return err
-	}
+	env.printf("\nExpires %s:\n", when)
 	rows = [][]string{{"EVENT", "DAYS", "EVENTS", "BYTES"}}
 	for _, e := range a.Expiring {
 		rows = append(rows, []string{e.Event, fmt.Sprint(e.Days), fmt.Sprint(e.Events), fmt.Sprint(e.Bytes)})
 	}
-	return c.table(rows)
+	return env.table(rows)
 }

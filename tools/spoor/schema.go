@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -37,8 +38,9 @@ type schemaPut struct {
 
 // schemaReview says which events of the last days a schema would have rejected.
 type schemaReview struct {
-	Days, Events, Rejected, People int64
-	Reasons                        []struct {
+	Days, Events, Rejected int64
+	Persons                int64 `json:"people"`
+	Reasons                []struct {
 		Message, Example string
 		Events           int64
 	}
@@ -49,7 +51,7 @@ func (r *schemaReview) String() string {
 		return fmt.Sprintf("None of the %s of the last %d days would have been rejected.", countOf(r.Events, "event"), r.Days)
 	}
 	text := fmt.Sprintf("This would have rejected %s of %s in the last %d days, from %s:", render.Count(r.Rejected),
-		countOf(r.Events, "event"), r.Days, describePersons(r.People))
+		countOf(r.Events, "event"), r.Days, describePersons(r.Persons))
 	for _, reason := range r.Reasons {
 		text += fmt.Sprintf("\n  %s: %s (such as event %s)", countOf(reason.Events, "event"), render.Printable(reason.Message),
 			render.Printable(reason.Example))
@@ -71,14 +73,14 @@ type adminEntry struct {
 }
 
 // Run implements the command.
-func (x *schemaPut) Run(ctx context.Context, c *adminConsole) error {
+func (x *schemaPut) Run(ctx context.Context, env *environment) error {
 	var body []byte
 	if x.File == "" && x.Mode == "" {
 		return errors.New("give a schema file or a --mode")
 	}
 	if x.File != "" {
 		var err error
-		if body, err = c.readFile(x.File); err != nil {
+		if body, err = env.readFile(x.File); err != nil {
 			return err
 		}
 		if len(bytes.TrimSpace(body)) == 0 {
@@ -91,37 +93,32 @@ func (x *schemaPut) Run(ctx context.Context, c *adminConsole) error {
 		args.Set("mode", x.Mode)
 	}
 	if !x.Yes || x.DryRun {
-		if goesOn, err := x.review(ctx, c, args, body); err != nil || !goesOn {
+		if goesOn, err := x.review(ctx, env, args, body); err != nil || !goesOn {
 			return err
 		}
 	}
-	if _, err := c.call(ctx, http.MethodPut, schemaPath(x.Event, ""), args, body, &e); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPut, Path: schemaPath(x.Event, ""), Args: args, Body: body}, &e); err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(c.Stdout, "%s: version %d, %s\n", render.Printable(e.Event), e.Version,
-		e.Mode); err != nil || len(e.Changes) == 0 {
-		return err
-	}
-	return c.changes(e.Changes)
+	env.printf("%s: version %d, %s\n", render.Printable(e.Event), e.Version, e.Mode)
+	return env.changes(e.Changes)
 }
 
 // review shows what the schema would have rejected, if it is enforced, and asks whether to go on.
-func (x *schemaPut) review(ctx context.Context, c *adminConsole, args url.Values, body []byte) (goesOn bool, err error) {
+func (x *schemaPut) review(ctx context.Context, env *environment, args url.Values, body []byte) (goesOn bool, err error) {
 	args = maps.Clone(args)
 	args.Set("dryRun", "1")
 	var preview struct{ Review *schemaReview }
-	if _, err := c.call(ctx, http.MethodPut, schemaPath(x.Event, ""), args, body, &preview); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPut, Path: schemaPath(x.Event, ""), Args: args, Body: body}, &preview); err != nil {
 		return false, err
 	}
 	switch {
 	case x.DryRun && preview.Review == nil:
-		_, err = fmt.Fprintln(c.Stdout, "This rejects no events, because the schema is not enforced. Add --mode enforce.")
-		return false, err
+		return false, env.printf("This rejects no events, because the schema is not enforced. Add --mode enforce.\n")
 	case x.DryRun:
-		_, err = fmt.Fprintln(c.Stdout, preview.Review)
-		return false, err
+		return false, env.printf("%s\n", preview.Review)
 	case preview.Review != nil && preview.Review.Rejected > 0:
-		return true, c.confirm(preview.Review.String())
+		return true, env.confirm(preview.Review.String())
 	}
 	return true, nil
 }
@@ -129,13 +126,13 @@ func (x *schemaPut) review(ctx context.Context, c *adminConsole, args url.Values
 type schemaList struct{}
 
 // Run implements the command.
-func (*schemaList) Run(ctx context.Context, c *adminConsole) error {
+func (*schemaList) Run(ctx context.Context, env *environment) error {
 	var all struct {
 		Schemas           []adminEntry
 		UnknownEvents     string
 		UnknownViolations uint64
 	}
-	if _, err := c.call(ctx, http.MethodGet, "/api/schemas", nil, nil, &all); err != nil {
+	if err := env.call(ctx, client.Request{Path: "/api/schemas"}, &all); err != nil {
 		return err
 	}
 	rows := [][]string{{"EVENT", "MODE", "VERSION", "VIOLATING"}}
@@ -143,7 +140,7 @@ func (*schemaList) Run(ctx context.Context, c *adminConsole) error {
 		rows = append(rows, []string{e.Event, e.Mode, fmt.Sprint(e.Version), fmt.Sprint(e.Violations)})
 	}
 	rows = append(rows, []string{"(others)", all.UnknownEvents, "", fmt.Sprint(all.UnknownViolations)})
-	return c.table(rows)
+	return env.table(rows)
 }
 
 type schemaShow struct {
@@ -153,23 +150,19 @@ type schemaShow struct {
 }
 
 // Run implements the command.
-func (x *schemaShow) Run(ctx context.Context, c *adminConsole) error {
+func (x *schemaShow) Run(ctx context.Context, env *environment) error {
 	if x.History {
-		answer, err := c.call(ctx, http.MethodGet, schemaPath(x.Event, "/versions"), nil, nil, nil)
-		if err != nil {
-			return err
-		}
-		return c.show(answer)
+		return env.showResponse(ctx, client.Request{Path: schemaPath(x.Event, "/versions")})
 	}
 	args := url.Values{}
 	if x.Version != 0 {
 		args.Set("version", fmt.Sprint(x.Version))
 	}
 	var e adminEntry
-	if _, err := c.call(ctx, http.MethodGet, schemaPath(x.Event, ""), args, nil, &e); err != nil {
+	if err := env.call(ctx, client.Request{Path: schemaPath(x.Event, ""), Args: args}, &e); err != nil {
 		return err
 	}
-	return c.show(e.Schema)
+	return env.show(e.Schema)
 }
 
 type schemaDiff struct {
@@ -179,7 +172,7 @@ type schemaDiff struct {
 }
 
 // Run implements the command.
-func (x *schemaDiff) Run(ctx context.Context, c *adminConsole) error {
+func (x *schemaDiff) Run(ctx context.Context, env *environment) error {
 	args := url.Values{}
 	if x.From != 0 {
 		args.Set("from", fmt.Sprint(x.From))
@@ -191,14 +184,11 @@ func (x *schemaDiff) Run(ctx context.Context, c *adminConsole) error {
 		From, To int
 		Changes  []change
 	}
-	if _, err := c.call(ctx, http.MethodGet, schemaPath(x.Event, "/diff"), args, nil, &d); err != nil {
+	if err := env.call(ctx, client.Request{Path: schemaPath(x.Event, "/diff"), Args: args}, &d); err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(c.Stdout, "version %d to %d: %d changes\n", d.From, d.To, len(d.Changes)); err != nil ||
-		len(d.Changes) == 0 {
-		return err
-	}
-	return c.changes(d.Changes)
+	env.printf("version %d to %d: %d changes\n", d.From, d.To, len(d.Changes))
+	return env.changes(d.Changes)
 }
 
 type schemaCheck struct {
@@ -207,8 +197,8 @@ type schemaCheck struct {
 }
 
 // Run implements the command. It fails if an event violates the schema.
-func (x *schemaCheck) Run(ctx context.Context, c *adminConsole) error {
-	body, err := c.readFile(x.File)
+func (x *schemaCheck) Run(ctx context.Context, env *environment) error {
+	body, err := env.readFile(x.File)
 	if err != nil {
 		return err
 	}
@@ -220,7 +210,7 @@ func (x *schemaCheck) Run(ctx context.Context, c *adminConsole) error {
 			Violations []struct{ Message string }
 		}
 	}
-	if _, err := c.call(ctx, http.MethodPost, schemaPath(x.Event, "/check"), nil, body, &v); err != nil {
+	if err := env.call(ctx, client.Request{Method: http.MethodPost, Path: schemaPath(x.Event, "/check"), Body: body}, &v); err != nil {
 		return err
 	}
 	bad := 0
@@ -230,15 +220,11 @@ func (x *schemaCheck) Run(ctx context.Context, c *adminConsole) error {
 		}
 		bad++
 		for _, m := range e.Violations {
-			if _, err := fmt.Fprintf(c.Stdout, "event %d: %s\n", e.Index, render.Printable(m.Message)); err != nil {
-				return err
-			}
+			env.printf("event %d: %s\n", e.Index, render.Printable(m.Message))
 		}
 	}
-	if _, err := fmt.Fprintf(c.Stdout, "%d events, %d violate version %d\n", len(v.Events), bad,
-		v.Version); err != nil {
-		return err
-	}
+	env.printf("%d events, %d violate version %d\n", len(v.Events), bad,
+		v.Version)
 	if bad > 0 {
 		return fmt.Errorf("%d of %d events violate the schema", bad, len(v.Events))
 	}
@@ -253,23 +239,16 @@ type schemaInfer struct {
 }
 
 // Run implements the command.
-func (x *schemaInfer) Run(ctx context.Context, c *adminConsole) error {
-	args := url.Values{}
-	if x.From != "" {
-		args.Set("from", x.From)
-	}
-	if x.To != "" {
-		args.Set("to", x.To)
-	}
+func (x *schemaInfer) Run(ctx context.Context, env *environment) error {
+	args := nonEmpty(map[string]string{"from": x.From, "to": x.To})
 	if x.Enums {
 		args.Set("enums", "1")
 	}
 	var e adminEntry
-	if _, err := c.call(ctx, http.MethodGet, schemaPath(x.Event, "/infer"), args, nil,
-		&struct{ Schema *json.RawMessage }{&e.Schema}); err != nil {
+	if err := env.call(ctx, client.Request{Path: schemaPath(x.Event, "/infer"), Args: args}, &e); err != nil {
 		return err
 	}
-	return c.show(e.Schema)
+	return env.show(e.Schema)
 }
 
 type schemaDrop struct {
@@ -277,15 +256,15 @@ type schemaDrop struct {
 }
 
 // Run implements the command.
-func (x *schemaDrop) Run(ctx context.Context, c *adminConsole) error {
-	if _, err := c.call(ctx, http.MethodDelete, schemaPath(x.Event, ""), nil, nil, nil); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(c.Stdout, "%s: schema deleted\n", render.Printable(x.Event))
-	return err
+func (x *schemaDrop) Run(ctx context.Context, env *environment) error {
+	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: schemaPath(x.Event, "")},
+		"%s: schema deleted\n", render.Printable(x.Event))
 }
 
-func (c *adminConsole) changes(list []change) error {
+func (env *environment) changes(list []change) error {
+	if len(list) == 0 {
+		return nil
+	}
 	rows := [][]string{{"FIELD", "WHAT", "FROM", "TO", ""}}
 	for _, x := range list {
 		note := ""
@@ -296,5 +275,5 @@ func (c *adminConsole) changes(list []change) error {
 		}
 		rows = append(rows, []string{x.Path, x.What, x.From, x.To, note})
 	}
-	return c.table(rows)
+	return env.table(rows)
 }

@@ -133,13 +133,19 @@ func inspect(name string, r *segment.Reader) (*segmentInfo, error) {
 	return info, nil
 }
 
-func printSegment(w io.Writer, info *segmentInfo, columns bool) {
-	fmt.Fprintf(w, "%s: %d events in %d bytes (%.1f per event), log entries %d to %d\n", info.Name, info.Rows,
-		info.Bytes, info.PerRow, info.First, info.Last)
+// newBoxTable returns a table with borders, which Render writes to w.
+func newBoxTable(w io.Writer, header ...any) table.Writer {
 	t := table.NewWriter()
 	t.SetOutputMirror(w)
 	t.SetStyle(table.StyleLight)
-	t.AppendHeader(table.Row{"day", "event", "events", "persons", "columns"})
+	t.AppendHeader(header)
+	return t
+}
+
+func printSegment(w io.Writer, info *segmentInfo, columns bool) {
+	fmt.Fprintf(w, "%s: %d events in %d bytes (%.1f per event), log entries %d to %d\n", info.Name, info.Rows,
+		info.Bytes, info.PerRow, info.First, info.Last)
+	t := newBoxTable(w, "day", "event", "events", "persons", "columns")
 	for _, s := range info.Sections {
 		t.AppendRow(table.Row{s.Day, s.Event, s.Rows, s.Persons, s.Columns})
 	}
@@ -147,10 +153,7 @@ func printSegment(w io.Writer, info *segmentInfo, columns bool) {
 	if !columns {
 		return
 	}
-	t = table.NewWriter()
-	t.SetOutputMirror(w)
-	t.SetStyle(table.StyleLight)
-	t.AppendHeader(table.Row{"column", "kind", "events", "bytes", "bytes per event"})
+	t = newBoxTable(w, "column", "kind", "events", "bytes", "bytes per event")
 	for _, c := range info.Columns {
 		t.AppendRow(table.Row{
 			c.Path, c.Kind, c.Present, c.Bytes,
@@ -197,11 +200,11 @@ func (c *segmentVerifyCmd) Run(ctx context.Context, env *environment) error {
 		}
 		switch {
 		case err != nil:
-			fmt.Fprintf(env.Stdout, "%s: DAMAGED: %v\n", name, err)
+			env.printf("%s: DAMAGED: %v\n", name, err)
 		case len(report.Found) > 0:
-			fmt.Fprintf(env.Stdout, "%s: FOUND in %s\n", name, strings.Join(report.Found, "; "))
+			env.printf("%s: FOUND in %s\n", name, strings.Join(report.Found, "; "))
 		default:
-			fmt.Fprintf(env.Stdout, "%s: ok, %d events, %d sections, %d columns, %d bytes\n", name, report.Rows,
+			env.printf("%s: ok, %d events, %d sections, %d columns, %d bytes\n", name, report.Rows,
 				report.Sections, report.Columns, report.Bytes)
 		}
 		return nil

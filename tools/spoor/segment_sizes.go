@@ -119,10 +119,7 @@ func perEvent(bytes float64, events int64) float64 { return bytes / float64(max(
 
 // WriteTable prints the report as a table.
 func (r *sizesReport) WriteTable(w io.Writer) {
-	t := table.NewWriter()
-	t.SetOutputMirror(w)
-	t.SetStyle(table.StyleLight)
-	t.AppendHeader(table.Row{"part", "bytes", "per event", "%"})
+	t := newBoxTable(w, "part", "bytes", "per event", "%")
 	for _, p := range r.Parts {
 		t.AppendRow(table.Row{
 			p.Name, p.Bytes, fmt.Sprintf("%.2f", p.PerEvent),

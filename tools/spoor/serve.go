@@ -128,7 +128,7 @@ func (serveCmd) Help() string {
 const defaultAddress = "127.0.0.1:7480"
 
 // Run runs the server until ctx ends.
-func (c *serveCmd) Run(ctx context.Context, env *environment, g *globals) (err error) {
+func (c *serveCmd) Run(ctx context.Context, env *environment) (err error) {
 	if c.CPUProfile != "" {
 		stop, err := profileCPU(c.CPUProfile)
 		if err != nil {
@@ -143,7 +143,7 @@ func (c *serveCmd) Run(ctx context.Context, env *environment, g *globals) (err e
 	if err != nil {
 		return usageError{err}
 	}
-	if cfg.Authorities, err = g.authorities(); err != nil {
+	if cfg.Authorities, err = env.authorities(); err != nil {
 		return err
 	}
 	if env.Getenv("GOMEMLIMIT") == "" {
@@ -188,9 +188,7 @@ func (c *serveCmd) chooseAddress(env *environment) error {
 	if !env.StdinTerminal || next == "" {
 		return fmt.Errorf("%s is used by %s; stop it, or add --listen %s", c.Listen, owner, next)
 	}
-	if _, err := fmt.Fprintf(env.Stderr, "%s is used by %s. Use %s instead? [Y/n] ", c.Listen, owner, next); err != nil {
-		return err
-	}
+	env.notef("%s is used by %s. Use %s instead? [Y/n] ", c.Listen, owner, next)
 	answer, err := readAnswer(env.Stdin)
 	if err != nil {
 		return err

@@ -12,7 +12,6 @@ import (
 	"spoor/engine/query/sql"
 	"spoor/engine/query/sqlgen"
 	"spoor/server/archive/engines"
-	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -33,7 +32,7 @@ func (sqlCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *sqlCmd) Run(ctx context.Context, env *environment, g *globals) error {
+func (c *sqlCmd) Run(ctx context.Context, env *environment) error {
 	if c.For != "" {
 		return translate(env, c.For)
 	}
@@ -44,7 +43,7 @@ func (c *sqlCmd) Run(ctx context.Context, env *environment, g *globals) error {
 	if text == "" {
 		return usageError{errors.New("no SQL given; for example: spoor sql 'select event, count(*) from events group by event'")}
 	}
-	server, err := g.connect(1, time.Minute)
+	server, err := env.connect(1, time.Minute)
 	if err != nil {
 		return err
 	}
@@ -55,22 +54,14 @@ func (c *sqlCmd) Run(ctx context.Context, env *environment, g *globals) error {
 	if err != nil {
 		return queryFailed(env, text, err)
 	}
-	options := env.table()
-	options.Format = render.Format(c.Format)
-	return render.Answer(env.Stdout, env.Stderr, result, options)
+	return env.printResult(result, render.Format(c.Format))
 }
 
 // translate prints a query as SQL for the server.
 func translate(env *environment, text string) error {
 	q, err := parser.Parse(text)
-	var place *parser.Error
-	if errors.As(err, &place) {
-		return queryFailed(env, text, &client.Error{
-			Code: place.Code, Message: place.Message, Line: place.Line, Column: place.Column, Hint: place.Hint,
-		})
-	}
 	if err != nil {
-		return err
+		return queryFailed(env, text, err)
 	}
 	statement, err := sql.Translate(q, time.Now())
 	if err != nil {

@@ -3,10 +3,10 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"os"
 	"time"
 
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -38,11 +38,9 @@ Examples:
 }
 
 // Run implements the command.
-func (c *TablesCmd) Run(ctx context.Context, console *archiveConsole) error {
-	for _, date := range []string{c.From, c.To} {
-		if _, err := time.Parse(time.DateOnly, date); err != nil && date != "" {
-			return fmt.Errorf("invalid date %q; write it as 2026-05-01", date)
-		}
+func (c *TablesCmd) Run(ctx context.Context, env *environment) error {
+	if err := checkDates(c.From, c.To); err != nil {
+		return err
 	}
 	text, err := os.ReadFile(c.Config)
 	if err != nil {
@@ -56,7 +54,7 @@ func (c *TablesCmd) Run(ctx context.Context, console *archiveConsole) error {
 	if err != nil {
 		return err
 	}
-	server, err := console.Connect(1)
+	server, err := env.connect(1, 2*time.Minute)
 	if err != nil {
 		return err
 	}
@@ -66,18 +64,16 @@ func (c *TablesCmd) Run(ctx context.Context, console *archiveConsole) error {
 			func(ctx context.Context, query string) (json.RawMessage, error) {
 				return server.Query(ctx, query, false)
 			})
-		_, _ = fmt.Fprintf(console.Stdout, "%s daily tables written, %s unchanged\n", render.Count(int64(r.Made)),
+		env.printf("%s daily tables written, %s unchanged\n", render.Count(int64(r.Made)),
 			render.Count(int64(r.Kept)))
 		if c.Every == 0 {
 			return err
 		}
 		if err != nil && ctx.Err() == nil {
-			_, _ = fmt.Fprintf(console.Stderr, "spoor: %v; retrying in %s\n", err, c.Every)
+			env.notef("spoor: %v; retrying in %s\n", err, c.Every)
 		}
-		select {
-		case <-ctx.Done():
+		if client.Wait(ctx, c.Every) != nil {
 			return nil
-		case <-time.After(c.Every):
 		}
 	}
 }

@@ -24,13 +24,13 @@ func (tailCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *tailCmd) Run(ctx context.Context, env *environment, g *globals) error {
-	server, err := g.connect(1, -1)
+func (c *tailCmd) Run(ctx context.Context, env *environment) error {
+	server, err := env.connect(1, -1)
 	if err != nil {
 		return err
 	}
 	defer server.Close()
-	note := func(format string, args ...any) { _, _ = fmt.Fprintf(env.Stderr, "spoor: "+format+"\n", args...) }
+	note := func(format string, args ...any) { env.notef("spoor: "+format+"\n", args...) }
 	for _, warning := range c.warnings(ctx, server) {
 		note("%s", render.Printable(warning))
 	}
@@ -42,12 +42,11 @@ func (c *tailCmd) Run(ctx context.Context, env *environment, g *globals) error {
 			line := string(object)
 			if !c.JSON {
 				var err error
-				if line, err = render.Event(object, env.table().Color); err != nil {
+				if line, err = render.Event(object, env.hasColor()); err != nil {
 					return err
 				}
 			}
-			_, err := fmt.Fprintln(env.Stdout, line)
-			return err
+			return env.printf("%s\n", line)
 		},
 		Skipped: func(events int64) {
 			if events == 0 {

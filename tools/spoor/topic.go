@@ -3,11 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/url"
 
+	"spoor/server/ingestion/topics"
+	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
 
@@ -20,19 +20,7 @@ type topicCmd struct {
 
 func topicPath(name string) string { return "/api/topics/" + url.PathEscape(name) }
 
-type topicStatus struct {
-	Name       string `json:"name"`
-	Topic      string `json:"topic"`
-	Broker     string `json:"broker"`
-	Paused     bool   `json:"paused"`
-	Stored     int64  `json:"stored"`
-	Duplicates int64  `json:"duplicates"`
-	Rejected   int64  `json:"rejected"`
-	LastReject string `json:"last_reject"`
-	Error      string `json:"error"`
-}
-
-func (t *topicStatus) state() string {
+func topicState(t *topics.Status) string {
 	switch {
 	case t.Paused:
 		return "paused"
@@ -62,44 +50,37 @@ func (topicPut) Help() string {
 }
 
 // Run implements the command.
-func (x *topicPut) Run(ctx context.Context, c *adminConsole) error {
-	mapping := ""
+func (x *topicPut) Run(ctx context.Context, env *environment) error {
+	body := topics.Topic{URL: x.URL, Password: x.Password, Format: x.Format, FromStart: x.FromStart, Paused: x.Pause}
 	if x.Mapping != "" {
-		text, err := c.readFile(x.Mapping)
+		text, err := env.readFile(x.Mapping)
 		if err != nil {
 			return err
 		}
-		mapping = string(text)
+		body.Mapping = string(text)
 	}
-	body, err := json.Marshal(map[string]any{
-		"url": x.URL, "password": x.Password, "format": x.Format, "mapping": mapping, "fromStart": x.FromStart, "paused": x.Pause,
-	})
-	if err != nil {
+	var saved topics.Status
+	if err := env.call(ctx, client.Request{Method: http.MethodPut, Path: topicPath(x.Name), Body: body}, &saved); err != nil {
 		return err
 	}
-	var saved topicStatus
-	if _, err := c.call(ctx, http.MethodPut, topicPath(x.Name), nil, body, &saved); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(c.Stdout, "Reading %s from %s. See the progress: spoor topic list\n", render.Printable(saved.Topic), render.Printable(saved.Broker))
-	return err
+	return env.printf("Reading %s from %s. See the progress: spoor topic list\n", render.Printable(saved.Topic), render.Printable(saved.Broker))
 }
 
 type topicList struct {
-	JSON bool `help:"Print the response as JSON." name:"json"`
+	jsonFlag
 }
 
 // Run implements the command.
-func (x *topicList) Run(ctx context.Context, c *adminConsole) error {
-	var all struct{ Topics []topicStatus }
-	return c.list(ctx, "/api/topics", x.JSON, &all, "No topics. Add one: spoor topic put shop --url kafka://broker:9092/shop-events", func() [][]string {
-		rows := [][]string{{"NAME", "TOPIC", "STORED", "DUPLICATES", "REJECTED", "STATE"}}
-		for i := range all.Topics {
-			t := &all.Topics[i]
-			rows = append(rows, []string{t.Name, cmp.Or(t.Topic, "?"), render.Count(t.Stored), render.Count(t.Duplicates), render.Count(t.Rejected), t.state()})
-		}
-		return rows
-	})
+func (x *topicList) Run(ctx context.Context, env *environment) error {
+	var all struct{ Topics []topics.Status }
+	if done, err := x.ask(ctx, env, client.Request{Path: "/api/topics"}, &all); done {
+		return err
+	}
+	rows := [][]string{{"NAME", "TOPIC", "STORED", "DUPLICATES", "REJECTED", "STATE"}}
+	for _, t := range all.Topics {
+		rows = append(rows, []string{t.Name, cmp.Or(t.Topic, "?"), render.Count(t.Stored), render.Count(t.Duplicates), render.Count(t.Rejected), topicState(&t)})
+	}
+	return env.list(rows, "No topics. Add one: spoor topic put shop --url kafka://broker:9092/shop-events")
 }
 
 type topicDelete struct {
@@ -107,10 +88,7 @@ type topicDelete struct {
 }
 
 // Run implements the command.
-func (x *topicDelete) Run(ctx context.Context, c *adminConsole) error {
-	if _, err := c.call(ctx, http.MethodDelete, topicPath(x.Name), nil, nil, nil); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(c.Stdout, "Deleted %s. Its events remain.\n", render.Printable(x.Name))
-	return err
+func (x *topicDelete) Run(ctx context.Context, env *environment) error {
+	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: topicPath(x.Name)},
+		"Deleted %s. Its events remain.\n", render.Printable(x.Name))
 }

@@ -33,17 +33,17 @@ func (verifyCmd) Help() string {
 }
 
 // Run implements the command.
-func (c *verifyCmd) Run(ctx context.Context, env *environment, g *globals) error {
+func (c *verifyCmd) Run(ctx context.Context, env *environment) error {
 	if len(c.Grep) > 0 {
-		return c.grep(ctx, env, g)
+		return c.grep(ctx, env)
 	}
 	told, hide := shareBar(env)
 	report, err := &datadir.Report{}, error(nil)
 	if c.Data != "" {
 		report, err = c.verifyStopped(ctx, told)
 	} else {
-		err = operate(ctx, g, "/api/admin/verify", nil, told, report)
-		report.Dir = g.Server
+		err = operate(ctx, env, "/api/admin/verify", nil, told, report)
+		report.Dir = env.Server
 	}
 	hide()
 	if err != nil {
@@ -183,13 +183,13 @@ func (c *verifyCmd) print(w io.Writer, r *datadir.Report) error {
 	return err
 }
 
-func (c *verifyCmd) grep(ctx context.Context, env *environment, g *globals) error {
+func (c *verifyCmd) grep(ctx context.Context, env *environment) error {
 	told, hide := shareBar(env)
 	found, err := &datadir.Found{}, error(nil)
 	if c.Data != "" {
 		found, err = c.grepStopped(ctx, told)
 	} else {
-		err = operate(ctx, g, "/api/admin/verify", map[string][]string{"grep": c.Grep}, told, found)
+		err = operate(ctx, env, "/api/admin/verify", map[string][]string{"grep": c.Grep}, told, found)
 	}
 	hide()
 	if err != nil {
@@ -200,19 +200,19 @@ func (c *verifyCmd) grep(ctx context.Context, env *environment, g *globals) erro
 		err = json.NewEncoder(env.Stdout).Encode(found)
 	} else {
 		for _, p := range found.Places {
-			fmt.Fprintf(env.Stdout, "FOUND %q in %s: %s\n", p.Text, p.File, render.Printable(p.Where))
+			env.printf("FOUND %q in %s: %s\n", p.Text, p.File, render.Printable(p.Where))
 		}
 		if found.More > 0 {
-			fmt.Fprintf(env.Stdout, "and %d places more\n", found.More)
+			env.printf("and %d places more\n", found.More)
 		}
 		for _, p := range found.Undecoded {
-			fmt.Fprintf(env.Stdout, "NOT PROVEN: %s could only be searched as raw bytes, because it cannot be decoded: %s\n", p.File, render.Printable(p.Text))
+			env.printf("NOT PROVEN: %s could only be searched as raw bytes, because it cannot be decoded: %s\n", p.File, render.Printable(p.Text))
 		}
 		for _, project := range found.Projects {
-			fmt.Fprintf(env.Stdout, "Not searched: %s, another project. Search it with its URL as --server.\n", render.Printable(project))
+			env.printf("Not searched: %s, another project. Search it with its URL as --server.\n", render.Printable(project))
 		}
 		if found.Gone() {
-			_, err = fmt.Fprintf(env.Stdout, "Not found: none of %d files (%s bytes) contains the text.\n", found.Files,
+			env.printf("Not found: none of %d files (%s bytes) contains the text.\n", found.Files,
 				render.Count(found.Bytes))
 		}
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"runtime"
 	"runtime/debug"
 )
@@ -60,6 +59,5 @@ func (c *versionCmd) Run(env *environment) error {
 	if b.Commit != "" {
 		text += " (commit " + b.Commit + ")"
 	}
-	_, err := fmt.Fprintf(env.Stdout, "%s, %s, %s\n", text, b.Go, b.Platform)
-	return err
+	return env.printf("%s, %s, %s\n", text, b.Go, b.Platform)
 }

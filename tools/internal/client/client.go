@@ -6,6 +6,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -13,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -64,17 +66,9 @@ func New(o Options) (*Client, error) {
 	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" {
 		return nil, fmt.Errorf("invalid server URL %q; write it like http://127.0.0.1:7480", o.Server)
 	}
-	if o.Connections == 0 {
-		o.Connections = 4
-	}
-	if o.Timeout == 0 {
-		o.Timeout = time.Minute
-	}
-	if o.RetryFor == 0 {
-		o.RetryFor = 2 * time.Minute
-	}
+	o.Connections = cmp.Or(o.Connections, 4)
 	if o.Wait == nil {
-		o.Wait = wait
+		o.Wait = Wait
 	}
 	if o.Now == nil {
 		o.Now = time.Now
@@ -83,7 +77,7 @@ func New(o Options) (*Client, error) {
 		base: base,
 		key:  o.Key,
 		http: &http.Client{
-			Timeout: o.Timeout,
+			Timeout: cmp.Or(o.Timeout, time.Minute),
 			Transport: &http.Transport{
 				Proxy:               http.ProxyFromEnvironment,
 				DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
@@ -94,7 +88,7 @@ func New(o Options) (*Client, error) {
 				DisableCompression:  true,
 			},
 		},
-		policy: policy{retryFor: o.RetryFor, wait: o.Wait, now: o.Now},
+		policy: policy{retryFor: cmp.Or(o.RetryFor, 2*time.Minute), wait: o.Wait, now: o.Now},
 	}, nil
 }
 
@@ -110,11 +104,9 @@ func (c *Client) Retries() int64 { return c.retries.Load() }
 // message is a request that can be sent repeatedly.
 type message struct {
 	method, path string
-	contentType  string
-	encoding     string // Content-Encoding; empty for none
+	header       http.Header
 	body         []byte
-	version      *string // the ETag that the object must have; "" if it must not exist; nil for any
-	asking       bool    // whether a user waits for the response; see again
+	asking       bool // whether a user waits for the response; see again
 }
 
 // reply is a final response.
@@ -135,11 +127,8 @@ func (c *Client) send(ctx context.Context, m message) (reply, error) {
 			return answer, nil
 		case ctx.Err() != nil:
 			return reply{}, ctx.Err()
-		case err != nil && !c.reached.Load() && unreachable(err):
-			return reply{}, fmt.Errorf("cannot connect to a server at %s: %w; start one with: spoor serve", c.base, err)
-		}
-		if refused := untrusted(err); refused != nil {
-			return reply{}, refused
+		case untrusted(err) != nil, unreachable(err) && !c.reached.Load():
+			return reply{}, c.explain(m, err)
 		}
 		if err == nil {
 			c.reached.Store(true)
@@ -157,43 +146,49 @@ func (c *Client) send(ctx context.Context, m message) (reply, error) {
 
 // once sends the message once. after is the server's Retry-After, or zero.
 func (c *Client) once(ctx context.Context, m message) (answer reply, after time.Duration, err error) {
+	resp, err := c.do(ctx, c.http, m)
+	if err != nil {
+		return reply{}, 0, err
+	}
+	answer, err = readReply(resp)
+	return answer, retryAfter(resp.Header.Get("Retry-After"), c.policy.now()), err
+}
+
+func (c *Client) do(ctx context.Context, via *http.Client, m message) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, m.method, c.base.String()+m.path, bytes.NewReader(m.body))
 	if err != nil {
-		return reply{}, 0, fmt.Errorf("%s %s: %w", m.method, m.path, err)
+		return nil, err
 	}
-	if m.contentType != "" {
-		req.Header.Set("Content-Type", m.contentType)
-	}
-	switch {
-	case m.version == nil:
-	case *m.version == "":
-		req.Header.Set("If-None-Match", "*")
-	default:
-		req.Header.Set("If-Match", *m.version)
-	}
-	if m.encoding != "" {
-		req.Header.Set("Content-Encoding", m.encoding)
-	}
+	maps.Copy(req.Header, m.header)
 	if c.key != "" {
 		req.Header.Set("Authorization", "Bearer "+c.key)
 	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		var urlErr *url.Error
-		if errors.As(err, &urlErr) {
-			err = urlErr.Err // the caller adds method and path
-		}
-		return reply{}, 0, err
+	resp, err := via.Do(req)
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		err = urlErr.Err // the caller adds method and path
 	}
+	return resp, err
+}
+
+// readReply reads a whole response and closes it.
+func readReply(resp *http.Response) (reply, error) {
 	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
 	if err != nil {
-		return reply{}, 0, fmt.Errorf("read response: %w", err)
+		return reply{}, fmt.Errorf("read response: %w", err)
 	}
 	if len(body) > maxAnswerBytes {
-		return reply{}, 0, fmt.Errorf("the response is larger than %d bytes", maxAnswerBytes)
+		return reply{}, fmt.Errorf("the response is larger than %d bytes", maxAnswerBytes)
 	}
-	return reply{resp.StatusCode, body, resp.Header.Get("ETag")}, retryAfter(resp.Header.Get("Retry-After"), c.policy.now()), nil
+	return reply{resp.StatusCode, body, resp.Header.Get("ETag")}, nil
+}
+
+// explain says what to do about a request that got no response.
+func (c *Client) explain(m message, err error) error {
+	if unreachable(err) {
+		return fmt.Errorf("cannot connect to a server at %s: %w; start one with: spoor serve", c.base, err)
+	}
+	return cmp.Or(untrusted(err), fmt.Errorf("%s %s: %w", m.method, m.path, err))
 }
 
 // Error is an error response of the server.

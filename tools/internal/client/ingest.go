@@ -133,11 +133,7 @@ func (s *Sender) send(ctx context.Context, lines [][]byte, from int, sum *Ingest
 
 // add adds the counts of a response. counted is false if the whole request was rejected.
 func add(sum *Ingested, answer reply, from, sent int) (counted bool, err error) {
-	var shape struct {
-		Accepted   int64    `json:"accepted"`
-		Duplicates int64    `json:"duplicates"`
-		Rejected   []Reject `json:"rejected"`
-	}
+	var shape Ingested
 	if answer.status != http.StatusOK && answer.status != http.StatusBadRequest {
 		return false, nil
 	}
@@ -186,10 +182,11 @@ func (s *Sender) post(ctx context.Context, lines [][]byte) (reply, error) {
 		s.plain = append(append(s.plain, line...), '\n')
 	}
 	// Do not reuse the body: net/http may still read it after an early response.
-	m := message{method: http.MethodPost, path: s.path, contentType: "application/x-ndjson"}
+	m := message{method: http.MethodPost, path: s.path, header: http.Header{"Content-Type": {"application/x-ndjson"}}}
 	switch s.compression {
 	case Zstd:
-		m.body, m.encoding = s.zstd.EncodeAll(s.plain, nil), "zstd"
+		m.body = s.zstd.EncodeAll(s.plain, nil)
+		m.header.Set("Content-Encoding", "zstd")
 	case Gzip:
 		s.packed.Reset()
 		s.gzip.Reset(&s.packed)
@@ -199,7 +196,8 @@ func (s *Sender) post(ctx context.Context, lines [][]byte) (reply, error) {
 		if err := s.gzip.Close(); err != nil {
 			return reply{}, fmt.Errorf("compress events: %w", err)
 		}
-		m.body, m.encoding = bytes.Clone(s.packed.Bytes()), "gzip"
+		m.body = bytes.Clone(s.packed.Bytes())
+		m.header.Set("Content-Encoding", "gzip")
 	default:
 		m.body = bytes.Clone(s.plain)
 	}

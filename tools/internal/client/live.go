@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 )
 
@@ -39,7 +38,7 @@ func (c *Client) Live(ctx context.Context, f LiveFilter, on Listener) error {
 	if f.Where != "" {
 		args.Set("where", f.Where)
 	}
-	s := liveStream{path: strings.TrimSuffix("/api/live/events?"+args.Encode(), "?"), on: on}
+	s := liveStream{args: args, on: on}
 	pauses := newPauses(maxLivePause)
 	isLost := false
 	for {
@@ -68,7 +67,7 @@ func (c *Client) Live(ctx context.Context, f LiveFilter, on Listener) error {
 }
 
 type liveStream struct {
-	path   string
+	args   url.Values
 	on     Listener
 	lastID string
 	failed error // of on.Event
@@ -82,14 +81,14 @@ func (s *liveStream) read(ctx context.Context, c *Client) error {
 	if s.lastID != "" {
 		header.Set("Last-Event-ID", s.lastID)
 	}
-	resp, err := c.openWith(ctx, http.MethodGet, s.path, header, nil)
+	body, err := c.Open(ctx, Request{Path: "/api/live/events", Args: s.args, Header: header})
 	if err != nil {
 		return err
 	}
-	defer func() { _ = resp.Body.Close() }()
+	defer func() { _ = body.Close() }()
 	silent := time.AfterFunc(silence, cancel)
 	defer silent.Stop()
-	lines := bufio.NewScanner(resp.Body)
+	lines := bufio.NewScanner(body)
 	lines.Buffer(nil, maxLineBytes)
 	kind := ""
 	for lines.Scan() {

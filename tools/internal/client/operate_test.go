@@ -48,10 +48,10 @@ func TestWorkThatIsRefusedSaysWhy(t *testing.T) {
 	}))
 	client, err := New(Options{Server: server.URL})
 	require.NoError(t, err)
-	_, err = client.Await(context.Background(), "/p")
+	_, err = client.Open(context.Background(), Request{Method: http.MethodPost, Path: "/p"})
 	require.ErrorContains(t, err, "one runs already (busy)")
 	client.Close()
 	server.Close()
-	_, err = client.Await(context.Background(), "/p")
+	_, err = client.Open(context.Background(), Request{Method: http.MethodPost, Path: "/p"})
 	require.ErrorContains(t, err, "start one with: spoor serve")
 }

@@ -112,7 +112,8 @@ func (t *tries) next(ctx context.Context, asked time.Duration) error {
 	return t.policy.wait(ctx, d)
 }
 
-func wait(ctx context.Context, d time.Duration) error {
+// Wait sleeps for d, or returns the error of ctx if that ends first.
+func Wait(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
