@@ -3,11 +3,13 @@ package dashboards
 import (
 	"context"
 	"fmt"
-	"golang.org/x/sync/errgroup"
 	"net/http"
-	"spoor/bench/process"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"spoor/bench/process"
 )
 
 // tiles are the queries of a dashboard. %s is a condition that makes the dashboards of two people different.

@@ -3,10 +3,11 @@ package peers
 import (
 	_ "embed"
 	"fmt"
-	"github.com/dustin/go-humanize"
 	"html/template"
 	"io"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 )
 
 //go:embed page.html

@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"spoor/bench/process"
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"spoor/bench/process"
 )
 
 // Ask answers a question completely. It must not cache results.

@@ -4,9 +4,10 @@ package questions
 
 import (
 	"fmt"
-	"spoor/internal/workload"
 	"strings"
 	"time"
+
+	"spoor/internal/workload"
 )
 
 // Question is a query with its target.

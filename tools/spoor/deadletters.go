@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+
 	"spoor/tools/internal/client"
 )
 

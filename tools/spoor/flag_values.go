@@ -2,10 +2,11 @@ package main
 
 import (
 	"fmt"
-	"github.com/dustin/go-humanize"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
 )
 
 // dayDuration is the value of a flag for a duration, such as 90m, 48h or 7d.

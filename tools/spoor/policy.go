@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"net/http"
+
 	"spoor/tools/internal/client"
 )
 

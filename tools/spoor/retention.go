@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"spoor/tools/internal/client"
 	"strconv"
 	"strings"
 	"time"
+
+	"spoor/tools/internal/client"
 )
 
 // RetentionCmd groups the retention commands.

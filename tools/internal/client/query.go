@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"spoor/engine/query/parser"
 	"strconv"
 	"time"
+
+	"spoor/engine/query/parser"
 )
 
 // Query runs a query and returns the JSON response as it is. With explain, the response describes

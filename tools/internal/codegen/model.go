@@ -185,7 +185,7 @@ func (t *Type) enum(values []json.RawMessage) {
 		return
 	}
 	var kinds []Kind
-	var texts []string
+	var literals []string
 	null := false
 	for _, v := range values {
 		k := constantKind(v)
@@ -193,18 +193,18 @@ func (t *Type) enum(values []json.RawMessage) {
 			null = true
 			continue
 		}
-		if t.Kind != Any && !(k == t.Kind || t.Kind == Number && k == Integer) || slices.Contains(texts, string(v)) {
+		if t.Kind != Any && !(k == t.Kind || t.Kind == Number && k == Integer) || slices.Contains(literals, string(v)) {
 			continue // the type does not allow it
 		}
-		texts = append(texts, string(v))
+		literals = append(literals, string(v))
 		if !slices.Contains(kinds, k) {
 			kinds = append(kinds, k)
 		}
 	}
 	t.Nullable = null && (t.Nullable || t.Kind == Any)
-	t.Enum = texts
+	t.Enum = literals
 	switch {
-	case len(texts) == 0:
+	case len(literals) == 0:
 		t.Kind = Null
 		t.Nullable = false
 		t.Enum = nil

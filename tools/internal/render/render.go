@@ -48,7 +48,7 @@ type envelope struct {
 	} `json:"as_of"`
 }
 
-// warning is a text, or an object with a message.
+// warning is a string, or an object with a message.
 type warning string
 
 // UnmarshalJSON implements json.Unmarshaler.
