@@ -505,7 +505,7 @@ func TestABatchOfTheLibraryIsAnsweredOneForOne(t *testing.T) {
 	require.Equal(t, []any{nil, nil, 1}, answers)
 }
 
-// The library says it by a text alone, which an upgrade may change.
+// The library says it by a string alone, which an upgrade may change.
 func TestACheckpointThatWaitsForAChangeOfTheMembersIsToldApart(t *testing.T) {
 	pending := checkpointFailure(errors.New("cannot take snapshot now, wait until the configuration entry at 12 has been applied (have applied 10)"))
 	require.True(t, isMembersPending(pending))

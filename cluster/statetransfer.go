@@ -162,7 +162,7 @@ func (n *Node) offerSnapshot(term uint64, send func() error) error {
 	return err
 }
 
-// isInstalling reports whether an error is errInstalling, also if it has come over the network as a text.
+// isInstalling reports whether an error is errInstalling, also if it has come over the network as a string.
 func isInstalling(err error) bool {
 	return err != nil && strings.Contains(err.Error(), errInstalling.Error())
 }

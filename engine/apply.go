@@ -277,16 +277,16 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 		}
 		return Result{Identify: result}, nil
 	case entryPut, entryDelete:
-		kindText, name, value, err := readDocument(body)
+		kindName, name, value, err := readDocument(body)
 		if err != nil {
 			return Result{}, err
 		}
 		result := Result{}
 		if kind == entryDelete {
-			result.Found = db.state().docs.Remove(kindText, name, index)
+			result.Found = db.state().docs.Remove(kindName, name, index)
 		} else {
 			result.Err = db.state().docs.Put(Document{
-				Kind: kindText, Name: name, Value: append([]byte(nil), value...),
+				Kind: kindName, Name: name, Value: append([]byte(nil), value...),
 				Index: index,
 			})
 		}
@@ -352,7 +352,7 @@ func (db *DB) applyEvents(index uint64, b *batch.Batch) (Result, error) {
 	hashes := make([]uint64, b.N)
 	maybe := make([]bool, b.N)
 	for i := range hashes {
-		hashes[i] = db.state().idKey.Hash(b.IDs[i], textOf(b, i))
+		hashes[i] = db.state().idKey.Hash(b.IDs[i], stringOf(b, i))
 	}
 	db.state().filters.HasAll(hashes, maybe)
 	db.state().filters.Reach(lastDay(b))
@@ -444,7 +444,7 @@ func lastDay(b *batch.Batch) int32 {
 	return day
 }
 
-func textOf(b *batch.Batch, row int) []byte {
+func stringOf(b *batch.Batch, row int) []byte {
 	if isString(b, row) {
 		return idString(b, row)
 	}
@@ -454,14 +454,14 @@ func textOf(b *batch.Batch, row int) []byte {
 // storedBefore compares an id that passed the filters with all stored ids, and those of earlier rows of the
 // batch, whose log index is given. The caller holds db.mem.
 func (db *DB) storedBefore(v *version, hash uint64, b *batch.Batch, row int, index uint64) (bool, error) {
-	id, text := b.IDs[row], textOf(b, row)
+	id, str := b.IDs[row], stringOf(b, row)
 	for i := len(db.mem.flushing); i >= 0; i-- {
 		m, last := db.mem.active, index
 		if i < len(db.mem.flushing) {
 			m = db.mem.flushing[i]
 			last = m.last
 		}
-		if m.has(hash, id, text, func(b *batch.Batch, row int) bool {
+		if m.has(hash, id, str, func(b *batch.Batch, row int) bool {
 			return !db.expired(b, row, last) &&
 				!db.idForgotten(b, row)
 		}) {
@@ -480,9 +480,9 @@ func (db *DB) storedBefore(v *version, hash uint64, b *batch.Batch, row int, ind
 			if own != (pass == 0) {
 				continue
 			}
-			found, err := f.r.HasID(id, text)
+			found, err := f.r.HasID(id, str)
 			if found && err == nil {
-				found, err = db.isKept(f, id, text)
+				found, err = db.isKept(f, id, str)
 			}
 			if err != nil || found {
 				return found, err
@@ -587,9 +587,9 @@ func (db *DB) wake() {
 	}
 }
 
-// EntryTexts calls f with every decoded text of a log entry, including numbers in their written
+// EntryStrings calls f with every decoded string of a log entry, including numbers in their written
 // form.
-func EntryTexts(data []byte, f func(where string, text []byte)) error {
+func EntryStrings(data []byte, f func(where string, str []byte)) error {
 	if len(data) > 0 && (data[0] == entryIdentifies || data[0] == entryAssign) {
 		calls, err := person.ReadIdentifyCalls(data[1:])
 		if err != nil {
@@ -602,7 +602,7 @@ func EntryTexts(data []byte, f func(where string, text []byte)) error {
 		}
 	}
 	if len(data) == 0 || data[0] != entryEvents {
-		f("entry", data) // other entries store texts unencoded
+		f("entry", data) // other entries store strings unencoded
 		return nil
 	}
 	b, err := batch.Decode(data[1:])

@@ -218,8 +218,8 @@ func earlierBackup(fsys vfs.FS, dir string, dedupeKey []byte) (map[string]backup
 
 // isOwnBackup reports whether what is left of a damaged manifest shows that dir has a backup of the store with this key.
 func isOwnBackup(fsys vfs.FS, dir string, dedupeKey []byte) bool {
-	text, err := vfs.ReadFile(fsys, path.Join(dir, manifestName))
-	return err == nil && bytes.Contains(text, base64.StdEncoding.AppendEncode(nil, dedupeKey)) && bytes.Contains(text, []byte(`"backup":[`))
+	str, err := vfs.ReadFile(fsys, path.Join(dir, manifestName))
+	return err == nil && bytes.Contains(str, base64.StdEncoding.AppendEncode(nil, dedupeKey)) && bytes.Contains(str, []byte(`"backup":[`))
 }
 
 func filesByName(m *manifest) map[string]backupFile {

@@ -311,10 +311,10 @@ func TestABackupReplacesItsOwnDamagedManifest(t *testing.T) {
 	applyEntry(db, s.entries, 0)
 	_, err := db.Backup(t.Context(), mem, "b", nil)
 	require.NoError(t, err)
-	text, err := vfs.ReadFile(mem, "b/"+manifestName)
+	str, err := vfs.ReadFile(mem, "b/"+manifestName)
 	require.NoError(t, err)
-	text[len(text)-1] ^= 1
-	require.NoError(t, vfs.WriteFileAtomic(mem, "b/"+manifestName, text))
+	str[len(str)-1] ^= 1
+	require.NoError(t, vfs.WriteFileAtomic(mem, "b/"+manifestName, str))
 
 	_, err = other.Backup(t.Context(), mem, "b", nil)
 	require.ErrorIs(t, err, ErrOtherBackup)

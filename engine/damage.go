@@ -129,14 +129,14 @@ func (db *DB) rememberDamage(err error) error {
 
 // checkRemembered verifies the segments that have stopped Apply. If they are intact, the error has not lasted or they were restored.
 func (db *DB) checkRemembered(ctx context.Context) error {
-	text, err := vfs.ReadFile(db.fs, db.pathOf(suspectsName))
+	str, err := vfs.ReadFile(db.fs, db.pathOf(suspectsName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	names := strings.Fields(string(text))
+	names := strings.Fields(string(str))
 	for _, f := range db.files.current.files {
 		if !slices.Contains(names, f.meta.Name) {
 			continue

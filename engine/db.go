@@ -512,8 +512,8 @@ func (l *state) know(files []*file, covered uint64, received int32) error {
 			continue
 		}
 		l.filters.Reach(max(f.meta.MaxDay, received))
-		err := eachID(f.r, func(id batch.ID, text []byte) error {
-			l.filters.Add(l.idKey.Hash(id, text))
+		err := eachID(f.r, func(id batch.ID, str []byte) error {
+			l.filters.Add(l.idKey.Hash(id, str))
 			return nil
 		})
 		if err != nil {

@@ -190,22 +190,22 @@ func TestAMergeTellsWhatItReadsAndHowFarItIs(t *testing.T) {
 	require.False(t, running)
 }
 
-// A merge has the texts of each new file in memory several times, however well they compress.
+// A merge has the strings of each new file in memory several times, however well they compress.
 func TestMergesOfLongTextsStaySmall(t *testing.T) {
-	const events, textBytes, limit = 200, 50_000, 4 << 20
+	const events, stringBytes, limit = 200, 50_000, 4 << 20
 	for _, days := range []int{1, 10} {
 		db := openStore(t, t.TempDir(), engine.Options{ManualCompaction: true, MemoryBytes: 32 << 20})
 		l := newLoader(t, db)
 		for i := range events {
 			l.apply(fmt.Appendf(nil, `{"eventId":"e%d","userId":"u%[1]d","eventName":"a","timestamp":"2026-05-%02dT10:00:00Z","properties":{"trace":"%[1]d%[3]s"}}`+"\n",
-				i, 1+i%days, strings.Repeat("x", textBytes)))
+				i, 1+i%days, strings.Repeat("x", stringBytes)))
 		}
 		require.NoError(t, db.Compact(t.Context()))
 		v, err := db.View()
 		require.NoError(t, err)
 		rows := 0
 		for _, r := range v.Segments {
-			require.LessOrEqual(t, r.Rows()*textBytes, limit+textBytes, "%d days", days)
+			require.LessOrEqual(t, r.Rows()*stringBytes, limit+stringBytes, "%d days", days)
 			rows += r.Rows()
 		}
 		v.Release()
@@ -250,13 +250,13 @@ func TestAReplicaCheckIgnoresFieldsThatAreAnonymisedAfterItsEntry(t *testing.T) 
 
 // Reading one event decodes a block of every column.
 func TestFilesWithManyColumnsOfLongTextsStaySmall(t *testing.T) {
-	const events, columns, textBytes, limit = 60, 10, 50_000, 8 << 20
+	const events, columns, stringBytes, limit = 60, 10, 50_000, 8 << 20
 	db := openStore(t, t.TempDir(), engine.Options{ManualCompaction: true, MemoryBytes: 32 << 20})
 	l := newLoader(t, db)
 	for i := range events {
 		line := fmt.Appendf(nil, `{"eventId":"e%d","userId":"u%[1]d","eventName":"a","timestamp":"2026-05-01T10:00:00Z","properties":{"n":1`, i)
 		for c := range columns {
-			line = fmt.Appendf(line, `,"text%d":"%d%s"`, c, i, strings.Repeat("x", textBytes))
+			line = fmt.Appendf(line, `,"text%d":"%d%s"`, c, i, strings.Repeat("x", stringBytes))
 		}
 		l.apply(append(line, "}}\n"...))
 	}
@@ -265,6 +265,6 @@ func TestFilesWithManyColumnsOfLongTextsStaySmall(t *testing.T) {
 	require.NoError(t, err)
 	defer v.Release()
 	for _, r := range v.Segments {
-		require.LessOrEqual(t, (r.Rows()-1)*columns*textBytes, limit)
+		require.LessOrEqual(t, (r.Rows()-1)*columns*stringBytes, limit)
 	}
 }

@@ -85,10 +85,10 @@ func (s *sip) finish() uint64 {
 	return s.v0 ^ s.v1 ^ s.v2 ^ s.v3
 }
 
-// Hash returns the hash of an id. text is nil for a UUID.
-func (k idKey) Hash(id batch.ID, text []byte) uint64 {
-	if text != nil {
-		return k.text(text)
+// Hash returns the hash of an id. str is nil for a UUID.
+func (k idKey) Hash(id batch.ID, str []byte) uint64 {
+	if str != nil {
+		return k.str(str)
 	}
 	return k.uuid(id)
 }
@@ -97,10 +97,10 @@ func (k idKey) uuid(id batch.ID) uint64 {
 	s := k.sip()
 	s.word(id.Hi)
 	s.word(id.Lo)
-	return s.finish() // a text always ends with a word for its length
+	return s.finish() // a string always ends with a word for its length
 }
 
-func (k idKey) text(t []byte) uint64 {
+func (k idKey) str(t []byte) uint64 {
 	s := k.sip()
 	n := uint64(len(t))
 	for ; len(t) >= 8; t = t[8:] {

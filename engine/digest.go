@@ -129,7 +129,7 @@ func (x *storedIDs) drop(f *file, s *segment.Section) (*erasure.Drop, error) {
 func (x *storedIDs) each(s *segment.Section, drop *erasure.Drop, use func(storedID)) error {
 	name := strings.TrimPrefix(s.Event(), segment.ErasedPrefix)
 	section := hashStrings('n', []byte(name), binary.AppendVarint(nil, int64(s.Day())))
-	var text []byte
+	var str []byte
 	for from := 0; from < s.Rows() && !drop.Forgotten; from += hashStep {
 		to := min(from+hashStep, s.Rows())
 		ids, err := s.Reader().IDs(s.FirstRow()+from, s.FirstRow()+to)
@@ -148,11 +148,11 @@ func (x *storedIDs) each(s *segment.Section, drop *erasure.Drop, use func(stored
 			if drop.IsMoved(from + i) {
 				continue
 			}
-			text = ids.AppendText(text[:0], i)
+			str = ids.AppendText(str[:0], i)
 			received := segment.Day(x.received[i])
 			use(storedID{
 				row:       from + i,
-				hash:      mix64(mix64(section+uint64(received)) ^ xxhash.Sum64(text)),
+				hash:      mix64(mix64(section+uint64(received)) ^ xxhash.Sum64(str)),
 				person:    segment.KeyPerson(key),
 				deleted:   s.Erased() || drop.Has(from+i),
 				forgotten: x.set.Forgets(s.Day(), received),

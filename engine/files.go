@@ -87,7 +87,7 @@ type fileMeta struct {
 	MaxDay int32  `json:"maxDay"`
 	First  uint64 `json:"first"` // log indexes of the oldest and newest batch
 	Last   uint64 `json:"last"`
-	// LongStrings is the uncompressed size of the long texts in the column that has the most, or half of those in all
+	// LongStrings is the uncompressed size of the long strings in the column that has the most, or half of those in all
 	// columns if that is more: whoever reads one event decodes them all.
 	LongStrings int64 `json:"longTexts,omitempty"`
 	// Erased is the log index of the last deletion applied to the file's bytes.
@@ -97,7 +97,7 @@ type fileMeta struct {
 	Cold string `json:"cold,omitempty"`
 }
 
-// weight is the size with which a file counts towards the limit of a merge. Long texts count uncompressed and twice, because
+// weight is the size with which a file counts towards the limit of a merge. Long strings count uncompressed and twice, because
 // a merge has several copies of a column in memory.
 func (fm *fileMeta) weight() int64 { return max(fm.Bytes, 2*fm.LongStrings) }
 
@@ -401,7 +401,7 @@ func (f *file) holds(erasure uint64) bool { return f.done.Load() < erasure && f.
 // isKept reports whether a stored event with this id counts: it has not expired and its id is not
 // forgotten. Otherwise it is treated as if it had never been stored, whether or not this replica
 // has already removed its bytes.
-func (db *DB) isKept(f *file, id batch.ID, text []byte) (kept bool, err error) {
+func (db *DB) isKept(f *file, id batch.ID, str []byte) (kept bool, err error) {
 	set := db.state().erasures.Load()
 	if set == nil || set.Cutoffs == nil || f.meta.MinDay >= max(set.LastCutoff(), set.Cutoffs.Dedupe) {
 		return true, nil
@@ -410,7 +410,7 @@ func (db *DB) isKept(f *file, id batch.ID, text []byte) (kept bool, err error) {
 		return false, nil
 	}
 	sections := f.r.Sections()
-	err = f.r.EachRowOf(id, text, func(row int) error {
+	err = f.r.EachRowOf(id, str, func(row int) error {
 		s := &sections[sort.Search(len(sections), func(i int) bool { return sections[i].FirstRow() > row })-1]
 		if kept || isExpired(s, set, f.meta.Last) {
 			return nil
@@ -427,13 +427,13 @@ func (db *DB) isKept(f *file, id batch.ID, text []byte) (kept bool, err error) {
 }
 
 // eachKeptID is eachID without events that do not count, see isKept, or were stored again elsewhere.
-func eachKeptID(r *segment.Reader, set *erasure.Set, f func(id batch.ID, text []byte) error) error {
+func eachKeptID(r *segment.Reader, set *erasure.Set, f func(id batch.ID, str []byte) error) error {
 	sections := r.Sections()
 	var x segment.Scratch
 	var received []int64 // of the section, if its ids may be forgotten
 	var keys []uint64    // of the section, if rows were stored again
 	row, at := 0, -1
-	return eachID(r, func(id batch.ID, text []byte) error {
+	return eachID(r, func(id batch.ID, str []byte) error {
 		for at < 0 || row >= sections[at].FirstRow()+sections[at].Rows() {
 			at++
 			received = received[:0]
@@ -463,7 +463,7 @@ func eachKeptID(r *segment.Reader, set *erasure.Set, f func(id batch.ID, text []
 		if len(keys) > 0 && set.Moved.Has(segment.KeyPerson(keys[in])) {
 			return nil
 		}
-		return f(id, text)
+		return f(id, str)
 	})
 }
 

@@ -55,7 +55,7 @@ func goldenLog(t *testing.T) [][]byte {
 		return EventsEntry(nil, dec.Seal(received))
 	}
 	const may1 = 1_777_593_600_000_000
-	text := func(path, value string) event.Leaf {
+	str := func(path, value string) event.Leaf {
 		return event.Leaf{Path: path, Kind: batch.KindString, Text: []byte(value)}
 	}
 	erase := func(r *erasure.Request) []byte {
@@ -70,7 +70,7 @@ func goldenLog(t *testing.T) [][]byte {
 		events(may1+1_000_000,
 			`{"eventId":"3b5c1d58-6f6c-4c3e-9d0b-0d8f0d3f9a01","eventName":"view","userId":"u1","anonymousId":"a1","timestamp":"2026-05-01T00:00:00.001Z","properties":{"price":1.5,"sku":"red","deep":{"list":[1,"x",null]}}}`,
 			`{"eventId":"order/1","eventName":"buy","anonymousId":"a2","timestamp":"2026-05-01T00:00:00.000001Z","properties":{"big":9007199254740993,"exact":0.10000000000000000001,"gift":true,"note":null}}`),
-		IdentifyEntry(person.IdentifyCall{UserID: []byte("u1"), AnonymousID: []byte("a1"), Time: may1, Traits: []event.Leaf{text("city", "Wien"), text("plan", "pro")}}),
+		IdentifyEntry(person.IdentifyCall{UserID: []byte("u1"), AnonymousID: []byte("a1"), Time: may1, Traits: []event.Leaf{str("city", "Wien"), str("plan", "pro")}}),
 		events(may1+2_000_000,
 			`{"eventId":"3b5c1d58-6f6c-4c3e-9d0b-0d8f0d3f9a02","eventName":"view","userId":"u2","timestamp":"2026-05-02T10:00:00Z","context":{"os":"iOS"}}`,
 			`{"eventId":"order/1","eventName":"buy","anonymousId":"a2","timestamp":"2026-05-01T00:00:00.000001Z"}`),
@@ -131,7 +131,7 @@ func fsOf(t *testing.T, files map[string][]byte) vfs.FS {
 	return mem
 }
 
-// answers is everything that a store says, as text.
+// answers is everything that a store says, as a string.
 func answers(t *testing.T, db *DB) string {
 	v, err := db.View()
 	require.NoError(t, err)
@@ -177,10 +177,10 @@ func readStore(t *testing.T, dir string) (files map[string][]byte, answers strin
 	require.NoError(t, err)
 	require.NotEmpty(t, names)
 	for _, name := range names {
-		text, err := os.ReadFile(name)
+		str, err := os.ReadFile(name)
 		require.NoError(t, err)
 		b := []byte{}
-		for line := range strings.Lines(string(text)) {
+		for line := range strings.Lines(string(str)) {
 			if len(line) > 60 {
 				part, err := hex.DecodeString(strings.ReplaceAll(line[10:58], " ", ""))
 				require.NoError(t, err)
@@ -189,9 +189,9 @@ func readStore(t *testing.T, dir string) (files map[string][]byte, answers strin
 		}
 		files[strings.TrimSuffix(filepath.Base(name), ".hex")] = b
 	}
-	text, err := os.ReadFile(filepath.Join(dir, answersName))
+	str, err := os.ReadFile(filepath.Join(dir, answersName))
 	require.NoError(t, err)
-	return files, string(text)
+	return files, string(str)
 }
 
 func TestGoldenStoreIsWrittenAsEver(t *testing.T) {

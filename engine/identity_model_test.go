@@ -11,7 +11,7 @@ import (
 	"spoor/internal/vfs"
 )
 
-// history builds a log of single events and links from a short text: "a1" is an
+// history builds a log of single events and links from a short string: "a1" is an
 // event of an anonymousId, "u1" of a user, "u1+a1" of both, "u1=a1" an identify entry.
 func history(s *scripter, steps ...string) []logEntry {
 	for i, step := range steps {

@@ -64,12 +64,12 @@ func (m *memtable) addSegment(s *segment.Reader, logIndex uint64) {
 }
 
 // has reports whether the memtable contains an event with this id that counts.
-func (m *memtable) has(hash uint64, id batch.ID, text []byte, counts func(b *batch.Batch, row int) bool) bool {
+func (m *memtable) has(hash uint64, id batch.ID, str []byte, counts func(b *batch.Batch, row int) bool) bool {
 	for it := m.ids.Find(hash); it.Next(); {
 		at, row := m.locate(it.Loc())
 		b := m.parts[at].b
-		if text == nil && b.IDs[row] == id && !isString(b, row) ||
-			text != nil && isString(b, row) && string(idString(b, row)) == string(text) {
+		if str == nil && b.IDs[row] == id && !isString(b, row) ||
+			str != nil && isString(b, row) && string(idString(b, row)) == string(str) {
 			if counts(b, row) {
 				return true
 			}

@@ -100,7 +100,7 @@ func TestTheFirstEventOfAnIdStaysWhereverItIs(t *testing.T) {
 	first := []testEvent{
 		{id: uuid, name: "paid", user: "u1", time: scriptStart, n: 1},
 		{id: "order/1", name: "paid", anon: "a1", time: scriptStart, n: 1},
-		{id: strings.ToUpper(uuid), name: "paid", user: "u1", time: scriptStart, n: 1}, // a text of its own
+		{id: strings.ToUpper(uuid), name: "paid", user: "u1", time: scriptStart, n: 1}, // a string of its own
 		{id: "0198c0de000070008000000000000bee", name: "paid", user: "u1", time: scriptStart, n: 1},
 	}
 	again := make([]testEvent, 0, 3*len(first))
@@ -276,8 +276,8 @@ func TestTheNextStartReadsIdsOnlyOfFilesThatTheFiltersDoNotCover(t *testing.T) {
 	require.LessOrEqual(t, read[files[0].path], 3)
 	require.Greater(t, read[files[1].path], 3)
 	for _, f := range files {
-		require.NoError(t, eachID(f.r, func(id batch.ID, text []byte) error {
-			require.True(t, db.state().filters.Has(db.state().idKey.Hash(id, text)))
+		require.NoError(t, eachID(f.r, func(id batch.ID, str []byte) error {
+			require.True(t, db.state().filters.Has(db.state().idKey.Hash(id, str)))
 			return nil
 		}))
 	}
@@ -366,11 +366,11 @@ func TestTheKeyedHashIsSipHash13(t *testing.T) {
 	require.NoError(t, err)
 	seen := map[uint64]bool{}
 	for n := range 64 {
-		text := make([]byte, n)
-		for i := range text {
-			text[i] = byte(i)
+		str := make([]byte, n)
+		for i := range str {
+			str[i] = byte(i)
 		}
-		h := k.Hash(batch.ID{}, text)
+		h := k.Hash(batch.ID{}, str)
 		require.False(t, seen[h])
 		seen[h] = true
 	}

@@ -520,21 +520,21 @@ func TestNoByteOfAnErasedPersonIsLeftAfterCompaction(t *testing.T) {
 	require.NoError(t, memStore(t, mem, Options{}).Close())
 }
 
-// filesWith are the files of a store in which a text stands, plainly or in a compressed column.
-func filesWith(t *testing.T, fsys vfs.FS, text string) (names []string) {
+// filesWith are the files of a store in which a string stands, plainly or in a compressed column.
+func filesWith(t *testing.T, fsys vfs.FS, str string) (names []string) {
 	t.Helper()
 	entries, err := fsys.ReadDir("data")
 	require.NoError(t, err)
 	for _, e := range entries {
 		b, err := vfs.ReadFile(fsys, "data/"+e.Name())
 		require.NoError(t, err)
-		found := strings.Contains(string(b), text)
+		found := strings.Contains(string(b), str)
 		if strings.HasSuffix(e.Name(), segmentSuffix) {
 			h, err := fsys.Open("data/" + e.Name())
 			require.NoError(t, err)
 			r, err := segment.Open(h, h.Size(), e.Name(), nil)
 			require.NoError(t, err)
-			report, err := r.Verify(context.Background(), text)
+			report, err := r.Verify(context.Background(), str)
 			require.NoError(t, err)
 			found = found || len(report.Found) > 0
 			require.NoError(t, h.Close())

@@ -306,13 +306,13 @@ func bodiesOf(t testing.TB, s *segment.Section, x *segment.Scratch) [][]string {
 			}
 		default:
 			codes := make([]uint32, n)
-			texts, err := c.Codes(codes, 0, n, x)
+			strs, err := c.Codes(codes, 0, n, x)
 			require.NoError(t, err)
 			for row, code := range codes {
 				switch {
 				case code == 0:
-				case texts != nil:
-					put(row, c, string(texts.At(int(code-1))))
+				case strs != nil:
+					put(row, c, string(strs.At(int(code-1))))
 				default:
 					put(row, c, strconv.Itoa(int(code)))
 				}

@@ -97,8 +97,8 @@ func checkTraits(t testing.TB, db *DB, m *naive) {
 			continue
 		}
 		require.Equal(t, want[name], got, "traits of %s", name)
-		if text, ok := want[name]["plan"].(string); ok {
-			require.Equal(t, text, string(plan.Values[plan.Codes[p]-1].Text))
+		if str, ok := want[name]["plan"].(string); ok {
+			require.Equal(t, str, string(plan.Values[plan.Codes[p]-1].Text))
 		}
 	}
 }

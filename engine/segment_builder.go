@@ -24,7 +24,7 @@ type rowSource interface {
 	columns() ([]columnKey, error)
 
 	// Each of these fills in one column; out is in segment order.
-	text(k columnKey, out []uint32, d *dictionary) error
+	str(k columnKey, out []uint32, d *dictionary) error
 	flags(k columnKey, out []uint32) error // booleans and nulls, encoded as for segment.Writer
 	numbers(path string, out []float64) error
 	ints(path string, out []int64, has []bool) error
@@ -66,22 +66,22 @@ func (r *rowSet) name(name []byte) uint32 {
 	return i
 }
 
-// dictionary assigns codes to texts in order of appearance, starting at 1.
+// dictionary assigns codes to strings in order of appearance, starting at 1.
 type dictionary struct {
 	codes map[string]uint32
-	texts batch.Strings
-	long  int64 // bytes of the texts that assembledRowBytes does not cover
+	strs  batch.Strings
+	long  int64 // bytes of the strings that assembledRowBytes does not cover
 }
 
 func newDictionary() *dictionary { return &dictionary{codes: map[string]uint32{}} }
 
-func (d *dictionary) code(text []byte) uint32 {
-	c, ok := d.codes[string(text)]
+func (d *dictionary) code(str []byte) uint32 {
+	c, ok := d.codes[string(str)]
 	if !ok {
-		c = uint32(d.texts.Append(text)) + 1
-		d.codes[string(text)] = c
-		if len(text) > assembledRowBytes {
-			d.long += int64(len(text))
+		c = uint32(d.strs.Append(str)) + 1
+		d.codes[string(str)] = c
+		if len(str) > assembledRowBytes {
+			d.long += int64(len(str))
 		}
 	}
 	return c
@@ -91,16 +91,16 @@ func (d *dictionary) code(text []byte) uint32 {
 type idSet struct {
 	ids      []batch.ID
 	isString []bool // nil while all ids are UUIDs
-	texts    []byte
+	strs     []byte
 }
 
-func (s *idSet) setString(row uint32, hash uint64, text []byte) {
+func (s *idSet) setString(row uint32, hash uint64, str []byte) {
 	if s.isString == nil {
 		s.isString = make([]bool, len(s.ids))
 	}
 	s.isString[row] = true
-	s.ids[row] = batch.ID{Hi: uint64(len(s.texts))<<16 | uint64(len(text)), Lo: hash}
-	s.texts = append(s.texts, text...)
+	s.ids[row] = batch.ID{Hi: uint64(len(s.strs))<<16 | uint64(len(str)), Lo: hash}
+	s.strs = append(s.strs, str...)
 }
 
 // builtSegment describes what buildSegment has written.
@@ -225,15 +225,15 @@ func (a *segmentBuilder) write(w *segment.Writer, need segment.Need) error {
 		}
 		w.Received(micros)
 	case segment.NeedSources:
-		return a.texts(rowSource.sources, w.Sources)
+		return a.strs(rowSource.sources, w.Sources)
 	case segment.NeedShapes:
-		return a.texts(rowSource.shapes, w.Shapes)
+		return a.strs(rowSource.shapes, w.Shapes)
 	case segment.NeedIDs:
 		s := &idSet{ids: make([]batch.ID, a.n)}
 		if err := a.each(func(in rowSource) error { return in.ids(s) }); err != nil {
 			return err
 		}
-		w.IDs(s.ids, s.isString, s.texts)
+		w.IDs(s.ids, s.isString, s.strs)
 	case segment.NeedPath:
 		first := sort.Search(len(a.keys), func(i int) bool { return a.keys[i].path >= need.Path })
 		for _, k := range a.keys[first:] {
@@ -266,14 +266,14 @@ func (a *segmentBuilder) refs() error {
 	return nil
 }
 
-// texts writes a column that every row has.
-func (a *segmentBuilder) texts(read func(in rowSource, out []uint32, d *dictionary) error, write func(codes []uint32, texts *batch.Strings)) error {
+// strings writes a column that every row has.
+func (a *segmentBuilder) strs(read func(in rowSource, out []uint32, d *dictionary) error, write func(codes []uint32, strs *batch.Strings)) error {
 	d := newDictionary()
 	codes := a.noCodes()
 	if err := a.each(func(in rowSource) error { return read(in, codes, d) }); err != nil {
 		return err
 	}
-	write(codes, &d.texts)
+	write(codes, &d.strs)
 	return nil
 }
 
@@ -292,13 +292,13 @@ func (a *segmentBuilder) column(k columnKey, holders []rowSource) error {
 		codes := a.noCodes()
 		d := newDictionary()
 		for _, in := range holders {
-			if err := in.text(k, codes, d); err != nil {
+			if err := in.str(k, codes, d); err != nil {
 				return err
 			}
 		}
 		a.allLongStrings += d.long
 		a.longStrings = max(a.longStrings, d.long, a.allLongStrings/2)
-		a.w.Text(k.path, k.kind, codes, &d.texts)
+		a.w.Text(k.path, k.kind, codes, &d.strs)
 	case k.kind == batch.KindBool || k.kind == batch.KindNull:
 		codes := a.noCodes()
 		for _, in := range holders {
@@ -417,7 +417,7 @@ func (in *batchSource) columns() ([]columnKey, error) {
 	return keys, nil
 }
 
-func (in *batchSource) text(k columnKey, out []uint32, d *dictionary) error {
+func (in *batchSource) str(k columnKey, out []uint32, d *dictionary) error {
 	c := in.cols[k]
 	n := c.Len(in.p.b.N)
 	if c.Codes == nil {

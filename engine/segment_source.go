@@ -284,9 +284,9 @@ type remapper struct {
 	table []uint32
 }
 
-func (m *remapper) use(texts *batch.Strings) {
-	if m.from != texts {
-		m.from, m.table = texts, make([]uint32, texts.Len()+1)
+func (m *remapper) use(strs *batch.Strings) {
+	if m.from != strs {
+		m.from, m.table = strs, make([]uint32, strs.Len()+1)
 	}
 }
 
@@ -304,18 +304,18 @@ func (in *segmentSource) scatter(t *taken, c segment.Column, m *remapper, out []
 		in.codes = make([]uint32, n)
 	}
 	codes := in.codes[:n]
-	texts, err := c.Codes(codes, t.from, t.to(), &in.scratch)
+	strs, err := c.Codes(codes, t.from, t.to(), &in.scratch)
 	if err != nil {
 		return err
 	}
-	if texts != nil {
-		m.use(texts)
+	if strs != nil {
+		m.use(strs)
 	}
 	for row, code := range codes {
 		if code == 0 || !t.keeps(row, wiped) {
 			continue
 		}
-		if texts != nil {
+		if strs != nil {
 			code = m.code(code)
 		}
 		out[in.out(t, row)] = code
@@ -323,7 +323,7 @@ func (in *segmentSource) scatter(t *taken, c segment.Column, m *remapper, out []
 	return nil
 }
 
-func (in *segmentSource) text(k columnKey, out []uint32, d *dictionary) error {
+func (in *segmentSource) str(k columnKey, out []uint32, d *dictionary) error {
 	m := &remapper{d: d}
 	return in.eachColumn(k, func(t *taken, c segment.Column) error { return in.scatter(t, c, m, out) })
 }
@@ -477,8 +477,8 @@ func (in *segmentSource) idsOf(s *idSet, take []*taken) error {
 			}
 			o := in.out(t, row)
 			if all.Strings != nil && all.Strings[first+row] != nil {
-				text := all.Strings[first+row]
-				s.setString(o, xxhash.Sum64(text), text)
+				str := all.Strings[first+row]
+				s.setString(o, xxhash.Sum64(str), str)
 			} else {
 				s.ids[o] = all.IDs[first+row]
 			}

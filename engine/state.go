@@ -374,8 +374,8 @@ func (db *DB) TraitsAt(number uint32, paths []string) (traits []event.Leaf) {
 	return traits
 }
 
-// DocumentTexts calls f with every document of a document file.
-func DocumentTexts(file []byte, f func(where string, text []byte)) error {
+// DocumentStrings calls f with every document of a document file.
+func DocumentStrings(file []byte, f func(where string, str []byte)) error {
 	d := NewDocumentStore()
 	if err := d.Unmarshal(file); err != nil {
 		return err

@@ -145,10 +145,10 @@ func hashDocuments(d *DocumentStore) (h Hash) {
 	return h
 }
 
-// hashStrings hashes texts with their lengths.
-func hashStrings(kind byte, texts ...[]byte) uint64 {
+// hashStrings hashes strings with their lengths.
+func hashStrings(kind byte, strs ...[]byte) uint64 {
 	b := []byte{kind}
-	for _, t := range texts {
+	for _, t := range strs {
 		b = append(binary.AppendUvarint(b, uint64(len(t))), t...)
 	}
 	return xxhash.Sum64(b)
@@ -160,9 +160,9 @@ const hashStep = 1 << 15
 // RowHasher hashes the rows of segments. Equal events have equal hashes, whichever files they are
 // in.
 type RowHasher struct {
-	x     *person.Graph
-	texts idStrings
-	left  func(*segment.Section) (scan.Bits, int, error)
+	x    *person.Graph
+	strs idStrings
+	left func(*segment.Section) (scan.Bits, int, error)
 	// wiped returns the persons whose values at a path are deleted but still in a section; may be nil.
 	wiped   func(s *segment.Section, path string) []*index.Persons
 	without []*index.Persons // of the current column
@@ -185,7 +185,7 @@ type idStrings interface {
 // newRowHasher returns a RowHasher for rows whose persons are in x. left returns the rows of a
 // section that exist, as engine.View.Left; nil includes deleted ones.
 func newRowHasher(x *person.Graph, left func(*segment.Section) (scan.Bits, int, error)) *RowHasher {
-	return &RowHasher{x: x, texts: x, left: left}
+	return &RowHasher{x: x, strs: x, left: left}
 }
 
 // rowHasher hashes the rows of a view as they will be when deleted data has left the files.
@@ -322,8 +322,8 @@ func (h *RowHasher) ids(s *segment.Section, from, to int) error {
 			return fmt.Errorf("read segment %s: %w: row %d of %s has the invalid user reference %d for person %d",
 				s.Reader().Name(), segment.ErrCorrupt, from+row, s.Event(), ref, p)
 		}
-		if text := h.texts.UserID(p, ref); text != nil {
-			h.value(row, 'u', xxhash.Sum64(text))
+		if str := h.strs.UserID(p, ref); str != nil {
+			h.value(row, 'u', xxhash.Sum64(str))
 		}
 	}
 	if err := s.Anons(h.refs, from, to, &h.scratch); err != nil {
@@ -334,8 +334,8 @@ func (h *RowHasher) ids(s *segment.Section, from, to int) error {
 		if !h.x.ValidAnon(p, ref) {
 			return fmt.Errorf("read segment %s: %w: row %d of %s has the invalid anonymousId reference %d for person %d", s.Reader().Name(), segment.ErrCorrupt, from+row, s.Event(), ref, p)
 		}
-		if text := h.texts.AnonymousID(p, ref); text != nil {
-			h.value(row, 'a', xxhash.Sum64(text))
+		if str := h.strs.AnonymousID(p, ref); str != nil {
+			h.value(row, 'a', xxhash.Sum64(str))
 		}
 	}
 	return nil
@@ -370,17 +370,17 @@ func (h *RowHasher) column(c segment.Column, from, to int) error {
 }
 
 func (h *RowHasher) codes(c segment.Column, of uint64, from, to int) error {
-	texts, err := c.Codes(h.refs, from, to, &h.scratch)
+	strs, err := c.Codes(h.refs, from, to, &h.scratch)
 	if err != nil {
 		return err
 	}
 	for row, code := range h.refs {
 		switch {
 		case code == 0:
-		case texts == nil:
+		case strs == nil:
 			h.value(row, of, uint64(code))
 		default:
-			h.value(row, of, xxhash.Sum64(texts.At(int(code-1))))
+			h.value(row, of, xxhash.Sum64(strs.At(int(code-1))))
 		}
 	}
 	return nil

@@ -460,8 +460,8 @@ func (c *checker) checkUnique(ctx context.Context, files []*segment.Reader) erro
 			}
 			missing := 0
 			known := c.filters == nil || pass > 0 || s.Meta().LastIndex > c.covered
-			err := eachKeptID(s, c.expired, func(id batch.ID, text []byte) error {
-				hash := c.key.Hash(id, text)
+			err := eachKeptID(s, c.expired, func(id batch.ID, str []byte) error {
+				hash := c.key.Hash(id, str)
 				if hash>>32*passes>>32 == pass {
 					hashes = append(hashes, hash)
 				}
@@ -489,12 +489,12 @@ func (c *checker) checkUnique(ctx context.Context, files []*segment.Reader) erro
 	}
 	first := map[string]string{} // id to file
 	for _, s := range files {
-		_ = eachKeptID(s, c.expired, func(id batch.ID, text []byte) error {
-			if _, ok := twice[c.key.Hash(id, text)]; !ok {
+		_ = eachKeptID(s, c.expired, func(id batch.ID, str []byte) error {
+			if _, ok := twice[c.key.Hash(id, str)]; !ok {
 				return nil
 			}
-			name := string(text)
-			if text == nil {
+			name := string(str)
+			if str == nil {
 				name = string(batch.AppendUUID(nil, id))
 			}
 			if other, ok := first[name]; ok {
@@ -512,8 +512,8 @@ func (c *checker) forgets(day int32) bool {
 	return day > 0 && (c.expired == nil || c.expired.Cutoffs == nil || day > c.expired.Cutoffs.Dedupe)
 }
 
-// eachID calls f with every id of a segment. text is nil for a UUID.
-func eachID(r *segment.Reader, f func(id batch.ID, text []byte) error) error {
+// eachID calls f with every id of a segment. str is nil for a UUID.
+func eachID(r *segment.Reader, f func(id batch.ID, str []byte) error) error {
 	const step = 1 << 16
 	for from := 0; from < r.Rows(); from += step {
 		ids, err := r.IDs(from, min(from+step, r.Rows()))
@@ -521,11 +521,11 @@ func eachID(r *segment.Reader, f func(id batch.ID, text []byte) error) error {
 			return err
 		}
 		for i, id := range ids.IDs {
-			var text []byte
+			var str []byte
 			if ids.Strings != nil {
-				text = ids.Strings[i]
+				str = ids.Strings[i]
 			}
-			if err := f(id, text); err != nil {
+			if err := f(id, str); err != nil {
 				return err
 			}
 		}

@@ -426,7 +426,7 @@ func (p *HashPoint) Sum(ctx context.Context, yield func()) (*StateHash, error) {
 func (p *HashPoint) sumRows(ctx context.Context, yield func()) (*StateHash, error) {
 	rows := p.view.rowHasher()
 	rows.Yield = yield
-	rows.texts = p.ids
+	rows.strs = p.ids
 	segments, err := p.view.pastCache()
 	if err != nil {
 		return nil, err

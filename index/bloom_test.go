@@ -18,16 +18,16 @@ import (
 var update = flag.Bool("update", false, "write the golden files again")
 
 // golden compares text with the file testdata/name.
-func golden(t *testing.T, name, text string) {
+func golden(t *testing.T, name, str string) {
 	t.Helper()
 	name = filepath.Join("testdata", name)
 	if *update {
 		require.NoError(t, os.MkdirAll("testdata", 0o755))
-		require.NoError(t, os.WriteFile(name, []byte(text), 0o644))
+		require.NoError(t, os.WriteFile(name, []byte(str), 0o644))
 	}
 	want, err := os.ReadFile(name)
 	require.NoError(t, err)
-	require.Equal(t, string(want), text)
+	require.Equal(t, string(want), str)
 }
 
 // dump draws bytes as fields of the given lengths; the last field takes the rest.

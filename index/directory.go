@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// Limits of a Directory. Texts are stored in chunks of 1 MiB, and longer ones in a chunk of their
+// Limits of a Directory. Strings are stored in chunks of 1 MiB, and longer ones in a chunk of their
 // own. A reference packs chunk number, offset and length into 64 bits.
 const (
 	MaxStringBytes = 1<<24 - 1
@@ -25,7 +25,7 @@ const (
 // cannot choose colliding ids, and is never stored.
 //
 // GetOrAdd must be called by one goroutine at a time, and Get under the same lock. Len and Text
-// need no lock: a text never moves, and Len is published after it. So Text(ord) is safe for every
+// need no lock: a string never moves, and Len is published after it. So Text(ord) is safe for every
 // ord below a previously read Len.
 type Directory struct {
 	seed  maphash.Seed
@@ -33,10 +33,10 @@ type Directory struct {
 	count atomic.Uint32
 
 	// The lists are replaced when they grow. Chunks stay in place.
-	refs  atomic.Pointer[[]*refChunk]
-	texts atomic.Pointer[[][]byte]
+	refs atomic.Pointer[[]*refChunk]
+	strs atomic.Pointer[[][]byte]
 
-	free  int   // free bytes in the current chunk for short texts
+	free  int   // free bytes in the current chunk for short strings
 	chunk int   // its number
 	bytes int64 // in all chunks
 
@@ -50,82 +50,82 @@ type refChunk [refsPerChunk]uint64
 func NewDirectory() *Directory {
 	d := &Directory{seed: maphash.MakeSeed(), table: newTagTable(firstDirectory, directoryLoad)}
 	d.refs.Store(new([]*refChunk))
-	d.texts.Store(new([][]byte))
+	d.strs.Store(new([][]byte))
 	return d
 }
 
-// Len returns the number of texts. Their ordinals are below it.
+// Len returns the number of strings. Their ordinals are below it.
 func (d *Directory) Len() int { return int(d.count.Load()) }
 
-// Text returns the text of an ordinal below Len. It must not be modified.
+// Text returns the string of an ordinal below Len. It must not be modified.
 func (d *Directory) Text(ord uint32) []byte {
 	ref := (*d.refs.Load())[ord>>refChunkBits][ord&(refsPerChunk-1)]
 	off, n := ref>>24&(1<<stringChunkBits-1), ref&MaxStringBytes
-	return (*d.texts.Load())[ref>>44][off : off+n : off+n]
+	return (*d.strs.Load())[ref>>44][off : off+n : off+n]
 }
 
-// Get returns the ordinal of a text.
-func (d *Directory) Get(text []byte) (ord uint32, ok bool) {
-	return d.get(text, d.tag(text))
+// Get returns the ordinal of a string.
+func (d *Directory) Get(str []byte) (ord uint32, ok bool) {
+	return d.get(str, d.tag(str))
 }
 
-func (d *Directory) tag(text []byte) uint32 { return uint32(maphash.Bytes(d.seed, text) >> 32) }
+func (d *Directory) tag(str []byte) uint32 { return uint32(maphash.Bytes(d.seed, str) >> 32) }
 
-func (d *Directory) get(text []byte, tag uint32) (ord uint32, ok bool) {
+func (d *Directory) get(str []byte, tag uint32) (ord uint32, ok bool) {
 	it := Candidates{slots: d.table.slots, tag: tag, at: d.table.home(tag)}
 	for it.Next() {
-		if string(d.Text(it.loc)) == string(text) {
+		if string(d.Text(it.loc)) == string(str) {
 			return it.loc, true
 		}
 	}
 	return 0, false
 }
 
-// PrefetchStrings is how many texts Prefetch takes at once.
+// PrefetchStrings is how many strings Prefetch takes at once.
 const PrefetchStrings = 32
 
-// Prefetch brings what lookups of some texts need into the processor's cache. A lookup in a large directory waits for memory three
-// times in a row: for the slot, the reference and the text. Here, the waits of all texts overlap. It needs the lock of GetOrAdd.
-func (d *Directory) Prefetch(texts [][]byte) {
+// Prefetch brings what lookups of some strings need into the processor's cache. A lookup in a large directory waits for memory three
+// times in a row: for the slot, the reference and the string. Here, the waits of all strings overlap. It needs the lock of GetOrAdd.
+func (d *Directory) Prefetch(strs [][]byte) {
 	const cachedStrings = 50_000 // up to so many are mostly in the cache anyway
 	if d.Len() < cachedStrings {
 		return
 	}
 	var tags [PrefetchStrings]uint32
 	var ords [PrefetchStrings]uint32
-	for i, text := range texts {
-		tags[i] = d.tag(text)
+	for i, str := range strs {
+		tags[i] = d.tag(str)
 	}
 	touched := byte(0)
-	for _, tag := range tags[:len(texts)] {
+	for _, tag := range tags[:len(strs)] {
 		touched += byte(d.table.slots[d.table.home(tag)])
 	}
 	found := ords[:0]
-	for _, tag := range tags[:len(texts)] {
+	for _, tag := range tags[:len(strs)] {
 		if it := (Candidates{slots: d.table.slots, tag: tag, at: d.table.home(tag)}); it.Next() {
 			found = append(found, it.loc)
 		}
 	}
 	for _, ord := range found {
-		if text := d.Text(ord); len(text) > 0 {
-			touched += text[0] + text[len(text)-1]
+		if str := d.Text(ord); len(str) > 0 {
+			touched += str[0] + str[len(str)-1]
 		}
 	}
 	d.touched = touched
 }
 
-// GetOrAdd returns the ordinal of a text, and adds a copy of the text if it is new. It panics if
-// the text is longer than MaxStringBytes; callers limit ids.
-func (d *Directory) GetOrAdd(text []byte) (ord uint32, added bool) {
-	tag := d.tag(text)
-	if ord, ok := d.get(text, tag); ok {
+// GetOrAdd returns the ordinal of a string, and adds a copy of the string if it is new. It panics if
+// the string is longer than MaxStringBytes; callers limit ids.
+func (d *Directory) GetOrAdd(str []byte) (ord uint32, added bool) {
+	tag := d.tag(str)
+	if ord, ok := d.get(str, tag); ok {
 		return ord, false
 	}
 	ord = d.count.Load()
-	if len(text) > MaxStringBytes || ord == MaxStrings {
-		panic(fmt.Sprintf("index: directory: text %d of %d bytes", ord, len(text)))
+	if len(str) > MaxStringBytes || ord == MaxStrings {
+		panic(fmt.Sprintf("index: directory: text %d of %d bytes", ord, len(str)))
 	}
-	ref := d.store(text)
+	ref := d.store(str)
 	refs := *d.refs.Load()
 	if int(ord>>refChunkBits) == len(refs) {
 		refs = append(refs[:len(refs):len(refs)], new(refChunk))
@@ -138,35 +138,35 @@ func (d *Directory) GetOrAdd(text []byte) (ord uint32, added bool) {
 	return ord, true
 }
 
-// store copies a text into a chunk and returns its reference.
-func (d *Directory) store(text []byte) uint64 {
-	chunks := *d.texts.Load()
-	if len(text) > d.free || d.free == 0 { // an empty text also needs an offset within a chunk
+// store copies a string into a chunk and returns its reference.
+func (d *Directory) store(str []byte) uint64 {
+	chunks := *d.strs.Load()
+	if len(str) > d.free || d.free == 0 { // an empty string also needs an offset within a chunk
 		size := 1 << stringChunkBits
-		if len(text) > size/4 {
-			size = len(text) // the rest of the shared chunk stays available
+		if len(str) > size/4 {
+			size = len(str) // the rest of the shared chunk stays available
 		}
 		if len(chunks) == maxStringChunks {
 			panic(fmt.Sprintf("index: directory: %d chunks of texts", len(chunks)))
 		}
 		chunks = append(chunks[:len(chunks):len(chunks)], make([]byte, size))
-		d.texts.Store(&chunks)
+		d.strs.Store(&chunks)
 		d.bytes += int64(size)
 		last := len(chunks) - 1
-		if size == len(text) {
-			copy(chunks[last], text)
-			return uint64(last)<<44 | uint64(len(text))
+		if size == len(str) {
+			copy(chunks[last], str)
+			return uint64(last)<<44 | uint64(len(str))
 		}
 		d.chunk, d.free = last, size
 	}
 	c := chunks[d.chunk]
 	off := len(c) - d.free
-	copy(c[off:], text)
-	d.free -= len(text)
-	return uint64(d.chunk)<<44 | uint64(off)<<24 | uint64(len(text))
+	copy(c[off:], str)
+	d.free -= len(str)
+	return uint64(d.chunk)<<44 | uint64(off)<<24 | uint64(len(str))
 }
 
-// Forget removes a text from the directory. Its ordinal is not reused; if the text is added again,
+// Forget removes a string from the directory. Its ordinal is not reused; if the string is added again,
 // it gets a new one. The bytes stay in memory, since readers may still hold them. Text needs the
 // same lock as Forget.
 func (d *Directory) Forget(ord uint32) {

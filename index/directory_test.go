@@ -16,13 +16,13 @@ func TestADirectoryNumbersTextsLikeAMapDoes(t *testing.T) {
 		d := NewDirectory()
 		model := map[string]uint32{}
 		order := []string(nil)
-		text := rapid.OneOf(
+		str := rapid.OneOf(
 			rapid.SliceOfN(rapid.ByteRange('a', 'c'), 0, 4),
 			rapid.SliceOfN(rapid.Byte(), 0, 60),
 			rapid.Map(rapid.IntRange(0, 5), func(n int) []byte { return bytes.Repeat([]byte{byte(n)}, n<<18) }), // up to and over a chunk
 		)
 		for range rapid.IntRange(0, 200).Draw(t, "texts") {
-			b := text.Draw(t, "text")
+			b := str.Draw(t, "text")
 			want, known := model[string(b)]
 			got, ok := d.Get(b)
 			require.Equal(t, known, ok)

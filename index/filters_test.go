@@ -293,13 +293,13 @@ func TestTheBytesOfAFilterFileArePinned(t *testing.T) {
 			8, "capacity", 8, "keys", 8, "covered log index", 4, "last day", 4, "CRC32C")
 	}
 	head, rest := filterFile(t, 30)
-	text := show(head) + fmt.Sprintf("%5d  a filter of %d bytes\n", filterHead, len(rest))
+	str := show(head) + fmt.Sprintf("%5d  a filter of %d bytes\n", filterHead, len(rest))
 	plain, err := parseGeneration(slices.Concat(head, rest))
 	require.NoError(t, err)
 	require.Equal(t, plain.bloom.AppendTo(nil), rest)
 
 	head, rest = filterFile(t, 3)
-	golden(t, "filterfile.golden", text+"\npacked:\n"+show(head)+fmt.Sprintf("%5d  a filter of 80 bytes as a zstd frame\n", filterHead))
+	golden(t, "filterfile.golden", str+"\npacked:\n"+show(head)+fmt.Sprintf("%5d  a filter of 80 bytes as a zstd frame\n", filterHead))
 	rest, err = unpack(rest, 40)
 	require.NoError(t, err)
 	require.Equal(t, smallFilter().AppendTo(nil), rest)

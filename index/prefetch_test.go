@@ -10,25 +10,25 @@ import (
 func BenchmarkLookupsWithPrefetch(b *testing.B) {
 	for _, size := range []uint64{20_000, 4_000_000} {
 		d := NewDirectory()
-		texts := make([][]byte, PrefetchStrings)
-		for i := range texts {
-			texts[i] = make([]byte, 36)
+		strs := make([][]byte, PrefetchStrings)
+		for i := range strs {
+			strs[i] = make([]byte, 36)
 		}
 		for i := range size {
-			binary.LittleEndian.PutUint64(texts[0], i)
-			d.GetOrAdd(texts[0])
+			binary.LittleEndian.PutUint64(strs[0], i)
+			d.GetOrAdd(strs[0])
 		}
 		for _, prefetch := range []bool{false, true} {
 			b.Run(fmt.Sprintf("ids=%d/prefetch=%v", size, prefetch), func(b *testing.B) {
-				for i := 0; i < b.N; i += len(texts) {
-					for _, text := range texts {
-						binary.LittleEndian.PutUint64(text, rand.Uint64N(size))
+				for i := 0; i < b.N; i += len(strs) {
+					for _, str := range strs {
+						binary.LittleEndian.PutUint64(str, rand.Uint64N(size))
 					}
 					if prefetch {
-						d.Prefetch(texts)
+						d.Prefetch(strs)
 					}
-					for _, text := range texts {
-						d.GetOrAdd(text)
+					for _, str := range strs {
+						d.GetOrAdd(str)
 					}
 				}
 			})

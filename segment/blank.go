@@ -192,9 +192,9 @@ func (c Column) isBlank(row int) bool { return c.c.blank != nil && c.c.blank.row
 // The following methods stand in for those of Column with the same names.
 
 func (b *blankRows) codes(dst []uint32, from, to int, x *Scratch) (*batch.Strings, error) {
-	texts, err := b.stored.Codes(dst, from, to, x)
+	strs, err := b.stored.Codes(dst, from, to, x)
 	setRows(dst, from, to, b.rows, 0)
-	return texts, err
+	return strs, err
 }
 
 func (b *blankRows) numbers(dst []float64, from, to int, x *Scratch) error {

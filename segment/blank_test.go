@@ -22,12 +22,12 @@ func fileWithout(t *testing.T, n int, leftOut func(person uint32) bool) *Reader 
 	rows := Rows{Names: []string{"e"}, Name: make([]uint32, n)}
 	ids, numbers, ints, has := make([]batch.ID, n), make([]float64, n), make([]int64, n), make([]bool, n)
 	few, many, flags := make([]uint32, n), make([]uint32, n), make([]uint32, n)
-	texts := &batch.Strings{}
+	strs := &batch.Strings{}
 	for i := range n {
 		rows.Person = append(rows.Person, uint32(i/rowsOfPerson))
 		rows.Time = append(rows.Time, 20_000*MicrosPerDay+int64(i))
 		ids[i] = batch.ID{Hi: r.Uint64()&^0xf000 | 0x4000, Lo: r.Uint64()>>2 | 1<<63}
-		texts.Append(fmt.Append(nil, "text ", i))
+		strs.Append(fmt.Append(nil, "text ", i))
 		numbers[i] = math.NaN()
 		if value := r.IntN(5); value > 0 && !leftOut(rows.Person[i]) {
 			numbers[i], ints[i], has[i] = float64(value), 1<<60+int64(value), true
@@ -37,10 +37,10 @@ func fileWithout(t *testing.T, n int, leftOut func(person uint32) bool) *Reader 
 	var b bytes.Buffer
 	w := NewWriter(&b, NewLayout(rows))
 	w.IDs(ids, nil, nil)
-	w.Text("p.few", batch.KindString, few, texts)
+	w.Text("p.few", batch.KindString, few, strs)
 	w.Bools("p.flag", flags)
 	w.Ints("p.int", ints, has)
-	w.Text("p.many", batch.KindString, many, texts)
+	w.Text("p.many", batch.KindString, many, strs)
 	w.Numbers("p.number", numbers)
 	_, err := w.Finish(Meta{})
 	require.NoError(t, err)
@@ -74,22 +74,22 @@ func readEveryWay(t *testing.T, c Column, from, to int) (said []any) {
 		return said
 	}
 	codes := make([]uint32, n)
-	texts, err := c.Codes(codes, from, to, &x)
+	strs, err := c.Codes(codes, from, to, &x)
 	require.NoError(t, err)
 	value := func(code uint32) string {
-		if code == 0 || texts == nil {
+		if code == 0 || strs == nil {
 			return fmt.Sprint(code)
 		}
-		return string(texts.At(int(code - 1)))
+		return string(strs.At(int(code - 1)))
 	}
 	for i := 0; i < n; i += 7 {
 		say(value(codes[i]), nil)
-		if texts == nil {
+		if strs == nil {
 			say(c.CodeAt(from + i))
 			continue
 		}
-		text, _, err := c.StringAt(from+i, &x)
-		say(string(text), err)
+		str, _, err := c.StringAt(from+i, &x)
+		say(string(str), err)
 	}
 	if c.c.form == formPlain {
 		return said

@@ -73,8 +73,8 @@ func fileNumber() uint64 { return lastFile.Add(1) }
 
 // held is a file that is temporarily in memory.
 type held struct {
-	file  []byte   // followed by Pad readable bytes
-	texts sync.Map // by offset of the dictionary: *batch.Strings
+	file []byte   // followed by Pad readable bytes
+	strs sync.Map // by offset of the dictionary: *batch.Strings
 }
 
 // Hold reads the whole file into memory and serves reads from there until release is called.

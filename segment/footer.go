@@ -13,7 +13,7 @@ import (
 const (
 	formCodes   = 0 // lanes of codes whose meaning depends on the kind
 	formDict    = 1 // lanes of codes: 0 is absent, otherwise 1 + index into the file's dictionary of the path and kind
-	formPlain   = 2 // inline texts
+	formPlain   = 2 // inline strings
 	formNumbers = 3
 	formInts    = 4
 )
@@ -189,13 +189,13 @@ func (w *Writer) appendFooter(dst []byte, meta Meta) []byte {
 	return w.filter.append(dst)
 }
 
-func (w *Writer) appendStrings(dst []byte, texts []string) []byte {
-	lengths := make([]uint32, len(texts))
+func (w *Writer) appendStrings(dst []byte, strs []string) []byte {
+	lengths := make([]uint32, len(strs))
 	var bytes []byte
-	for i, t := range texts {
+	for i, t := range strs {
 		lengths[i] = uint32(len(t))
 		bytes = append(bytes, t...)
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(texts)))
+	dst = binary.AppendUvarint(dst, uint64(len(strs)))
 	return w.comp.AppendStrings(dst, lengths, bytes)
 }

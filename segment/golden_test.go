@@ -24,7 +24,7 @@ import (
 var update = flag.Bool("update", false, "write the golden files again")
 
 // goldenFile writes eight events of two days and three names, with a column of
-// every kind and form and with ids that are UUIDs and texts.
+// every kind and form and with ids that are UUIDs and strings.
 func goldenFile(t *testing.T) []byte {
 	const day = 20_000 * MicrosPerDay
 	l := NewLayout(Rows{
@@ -183,8 +183,8 @@ func columnName(r *Reader, c *column) string {
 }
 
 // bytesOf reads what annotate wrote.
-func bytesOf(t *testing.T, text string) (file []byte) {
-	for line := range strings.Lines(text) {
+func bytesOf(t *testing.T, str string) (file []byte) {
+	for line := range strings.Lines(str) {
 		if !strings.HasPrefix(line, "#") {
 			b, err := hex.DecodeString(strings.ReplaceAll(strings.TrimSpace(line[6:]), " ", ""))
 			require.NoError(t, err)
@@ -209,9 +209,9 @@ func TestGoldenSegmentIsWrittenAndReadAsEver(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("testdata", "segment-v*.txt"))
 	require.NoError(t, err)
 	for _, name := range files {
-		text, err := os.ReadFile(name)
+		str, err := os.ReadFile(name)
 		require.NoError(t, err)
-		file := bytesOf(t, string(text))
+		file := bytesOf(t, string(str))
 		r, err := Open(bytes.NewReader(file), int64(len(file)), name, nil)
 		require.NoError(t, err)
 		report, err := r.Verify(context.Background(), "order-1")

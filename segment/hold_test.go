@@ -60,7 +60,7 @@ func TestAHeldFileReadsAlikeWithOneReadAndLeavesTheCacheAlone(t *testing.T) {
 	require.Positive(t, cache.Bytes())
 }
 
-// readAll reads everything that a merge reads, as text.
+// readAll reads everything that a merge reads, as a string.
 func readAll(s *segment.Reader) (string, error) {
 	var out strings.Builder
 	var x segment.Scratch
@@ -83,9 +83,9 @@ func readAll(s *segment.Reader) (string, error) {
 				fmt.Fprintln(&out, c.Path(), nums)
 				continue
 			}
-			texts, err := c.Codes(codes, 0, n, &x)
+			strs, err := c.Codes(codes, 0, n, &x)
 			errs = append(errs, err)
-			fmt.Fprintln(&out, c.Path(), codes, texts)
+			fmt.Fprintln(&out, c.Path(), codes, strs)
 		}
 	}
 	s.Days(func(day int32, sections []segment.Section) {

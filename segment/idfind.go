@@ -15,20 +15,20 @@ import (
 
 // Lookups by id, see ids.go. A lookup reads one page of a block and decodes only its gaps.
 
-// HasID reports whether the file contains an event with this id. text is its text if it is not a
+// HasID reports whether the file contains an event with this id. str is the id if it is not a
 // UUID, otherwise nil. A filter answers most lookups; the rest compare the full id.
-func (r *Reader) HasID(id batch.ID, text []byte) (bool, error) {
+func (r *Reader) HasID(id batch.ID, str []byte) (bool, error) {
 	if err := r.loadIDs(); err != nil {
 		return false, err
 	}
-	if text != nil && !r.stringIDs {
+	if str != nil && !r.stringIDs {
 		return false, nil
 	}
 	filters, err := r.loadIDFilters()
 	if err != nil {
 		return false, err
 	}
-	hash := id.Hash(text != nil)
+	hash := id.Hash(str != nil)
 	if !filters.file.Has(hash) {
 		return false, nil
 	}
@@ -38,7 +38,7 @@ func (r *Reader) HasID(id batch.ID, text []byte) (bool, error) {
 		if filter := block.filter.Load(); filter != nil && !filter.Has(blockHash(hash)) {
 			continue
 		}
-		more, err := r.findID(dir, id, text, func(int, int) bool { return false })
+		more, err := r.findID(dir, id, str, func(int, int) bool { return false })
 		if err != nil {
 			return false, err
 		}
@@ -99,7 +99,7 @@ func (r *Reader) newBlockFilter(dir *idDir) *index.Bloom {
 
 // findIn calls f with the places of an id among the n ids of page b, until f returns false. It
 // decodes only the gaps of the page, and reads the rest of a UUID only if Lo matches.
-func (r *Reader) findIn(b []byte, n int, id batch.ID, text []byte, f func(at int) bool) (more bool, err error) {
+func (r *Reader) findIn(b []byte, n int, id batch.ID, str []byte, f func(at int) bool) (more bool, err error) {
 	l := encoding.NewLane(b)
 	first := l.Bytes(8)
 	if first == nil {
@@ -116,7 +116,7 @@ func (r *Reader) findIn(b []byte, n int, id batch.ID, text []byte, f func(at int
 	}
 	rest := l.Rest()
 	for ; lo == id.Lo; at++ {
-		same, err := r.sameID(rest, n, at, id, text)
+		same, err := r.sameID(rest, n, at, id, str)
 		if err != nil || same && !f(at) {
 			return false, err
 		}
@@ -129,14 +129,14 @@ func (r *Reader) findIn(b []byte, n int, id batch.ID, text []byte, f func(at int
 }
 
 // sameID compares the rest of id at in a page, whose Lo matches.
-func (r *Reader) sameID(rest []byte, n, at int, id batch.ID, text []byte) (bool, error) {
+func (r *Reader) sameID(rest []byte, n, at int, id batch.ID, str []byte) (bool, error) {
 	l := encoding.NewLane(rest)
-	if text != nil {
+	if str != nil {
 		off, bytes, err := r.comp.ReadStrings(l, n)
 		if err != nil {
 			return false, corrupt("ids: texts")
 		}
-		return string(bytes[off[at]:off[at+1]]) == string(text), nil
+		return string(bytes[off[at]:off[at+1]]) == string(str), nil
 	}
 	top, err := encoding.At[uint64](l, n, at)
 	if err != nil {
@@ -150,9 +150,9 @@ func (r *Reader) sameID(rest []byte, n, at int, id batch.ID, text []byte) (bool,
 }
 
 // findID calls f with the page and place of an id in a block, until f returns false.
-func (r *Reader) findID(dir *idDir, id batch.ID, text []byte, f func(page, at int) bool) (more bool, err error) {
+func (r *Reader) findID(dir *idDir, id batch.ID, str []byte, f func(page, at int) bool) (more bool, err error) {
 	lo, hi := 0, dir.uuidPages()
-	if text != nil {
+	if str != nil {
 		lo, hi = hi, len(dir.pages)
 	}
 	pages := dir.pages[lo:hi]
@@ -164,7 +164,7 @@ func (r *Reader) findID(dir *idDir, id batch.ID, text []byte, f func(page, at in
 		if err != nil {
 			return false, err
 		}
-		if more, err := r.findIn(b, dir.ids(lo+i), id, text, func(at int) bool { return f(lo+i, at) }); !more ||
+		if more, err := r.findIn(b, dir.ids(lo+i), id, str, func(at int) bool { return f(lo+i, at) }); !more ||
 			err != nil {
 			return false, err
 		}
@@ -174,7 +174,7 @@ func (r *Reader) findID(dir *idDir, id batch.ID, text []byte, f func(page, at in
 
 // EachRowOf calls f with each row of the file that has this id, counted as in Section.FirstRow.
 // There is at most one, unless the engine has stored the id again. It stops if f returns an error.
-func (r *Reader) EachRowOf(id batch.ID, text []byte, f func(row int) error) error {
+func (r *Reader) EachRowOf(id batch.ID, str []byte, f func(row int) error) error {
 	if err := r.loadIDs(); err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (r *Reader) EachRowOf(id batch.ID, text []byte, f func(row int) error) erro
 	for i := range r.ids {
 		dir := &r.ids[i]
 		var found []int
-		if _, err := r.findID(dir, id, text, func(page, at int) bool {
+		if _, err := r.findID(dir, id, str, func(page, at int) bool {
 			place := page*idPageIDs + at
 			if uuids := dir.uuidPages(); page >= uuids {
 				place = dir.uuids + (page-uuids)*idPageIDs + at

@@ -12,12 +12,12 @@ import (
 )
 
 // Ids are stored in blocks of idBlockRows rows. In a block they are sorted by their Lo word (for a
-// version 4 or 7 UUID its random end, for other texts the hash), UUIDs and texts separately, and
+// version 4 or 7 UUID its random end, for other strings the hash), UUIDs and strings separately, and
 // split into pages of idPageIDs. A lookup therefore needs one small page, and a random id takes
 // 16.4 bytes: sorting saves as much as the places cost.
 //
 // The places of a block are one region. They say for each row where its id is, counting the pages
-// of UUIDs first and then those of texts:
+// of UUIDs first and then those of strings:
 //
 //	| place u16 of each row |
 //
@@ -25,7 +25,7 @@ import (
 //
 //	| Lo of the first u64 | patched lane of Lo gaps, n-1 | lane of Hi>>16 | lane of Hi&0xffff |
 //
-// A page of texts is one region:
+// A page of strings is one region:
 //
 //	| Lo of the first u64 | patched lane of Lo gaps, n-1 | text lane |
 const (
@@ -75,18 +75,18 @@ type idRow struct {
 	row uint16
 }
 
-// IDs writes the eventIds of all rows and their filter. isString and texts are as in batch.Batch;
+// IDs writes the eventIds of all rows and their filter. isString and strings are as in batch.Batch;
 // isString may be nil.
-func (w *Writer) IDs(ids []batch.ID, isString []bool, texts []byte) {
+func (w *Writer) IDs(ids []batch.ID, isString []bool, strs []byte) {
 	filter := index.NewBloom(len(ids), filterBitsPerID)
 	var uuids, plain, spare []idRow
 	for from := 0; from < len(ids); from += idBlockRows {
 		to := min(from+idBlockRows, len(ids))
 		uuids, plain = uuids[:0], plain[:0]
 		for i := from; i < to; i++ {
-			text := isString != nil && isString[i]
-			filter.Add(ids[i].Hash(text))
-			if text {
+			str := isString != nil && isString[i]
+			filter.Add(ids[i].Hash(str))
+			if str {
 				plain = append(plain, idRow{ids[i], uint16(i - from)})
 			} else {
 				uuids = append(uuids, idRow{ids[i], uint16(i - from)})
@@ -109,7 +109,7 @@ func (w *Writer) IDs(ids []batch.ID, isString []bool, texts []byte) {
 		}
 		for at := 0; at < len(plain); at += idPageIDs {
 			page := plain[at:min(at+idPageIDs, len(plain))]
-			dir.pages = append(dir.pages, idPage{page[0].id.Lo, w.region(w.appendStringIDs(w.block[:0], page, texts))})
+			dir.pages = append(dir.pages, idPage{page[0].id.Lo, w.region(w.appendStringIDs(w.block[:0], page, strs))})
 		}
 		w.ids = append(w.ids, dir)
 	}
@@ -202,28 +202,28 @@ func (w *Writer) appendUUIDs(b []byte, rows []idRow) []byte {
 	return encoding.AppendLane(b, words, false)
 }
 
-func (w *Writer) appendStringIDs(b []byte, rows []idRow, texts []byte) []byte {
+func (w *Writer) appendStringIDs(b []byte, rows []idRow, strs []byte) []byte {
 	b = w.appendGaps(b, rows)
 	var lengths []uint32
 	var bytes []byte
 	for i := range rows {
-		t := idString(rows[i].id, texts)
+		t := idString(rows[i].id, strs)
 		lengths = append(lengths, uint32(len(t)))
 		bytes = append(bytes, t...)
 	}
 	return w.comp.AppendStrings(b, lengths, bytes)
 }
 
-func idString(id batch.ID, texts []byte) []byte {
+func idString(id batch.ID, strs []byte) []byte {
 	off := id.Hi >> 16
-	return texts[off : off+id.Hi&0xffff]
+	return strs[off : off+id.Hi&0xffff]
 }
 
-// idsOfPage is a decoded page: Lo of each id, and Hi of UUIDs or the texts.
+// idsOfPage is a decoded page: Lo of each id, and Hi of UUIDs or the strings.
 type idsOfPage struct {
-	lo    []uint64
-	hi    []uint64
-	texts batch.Strings
+	lo   []uint64
+	hi   []uint64
+	strs batch.Strings
 }
 
 func (r *Reader) decodeIDs(b []byte, n int, uuids bool) (*idsOfPage, error) {
@@ -255,7 +255,7 @@ func (r *Reader) decodeIDs(b []byte, n int, uuids bool) (*idsOfPage, error) {
 	if err != nil {
 		return nil, corrupt("ids: texts")
 	}
-	p.texts = batch.Strings{Off: off, Bytes: bytes}
+	p.strs = batch.Strings{Off: off, Bytes: bytes}
 	return p, nil
 }
 
@@ -296,7 +296,7 @@ type IDs struct {
 	Strings [][]byte // nil for UUIDs; nil if all ids are UUIDs
 }
 
-// AppendText appends the text of id i.
+// AppendText appends the string of id i.
 func (x *IDs) AppendText(dst []byte, i int) []byte {
 	if x.Strings != nil && x.Strings[i] != nil {
 		return append(dst, x.Strings[i]...)
@@ -312,7 +312,7 @@ func (x *IDs) set(i int, page *idsOfPage, at int) {
 	if x.Strings == nil {
 		x.Strings = make([][]byte, len(x.IDs))
 	}
-	x.Strings[i] = page.texts.At(at)
+	x.Strings[i] = page.strs.At(at)
 }
 
 // IDs returns the ids of the rows [from, to) of the file, counted as in Section.FirstRow.
@@ -388,14 +388,14 @@ func (r *Reader) eachIDIn(dir *idDir, first int, rows []int, f func(i int, id []
 		case isUUID:
 			buf = batch.AppendUUID(buf[:0], batch.ID{Hi: page.hi[at], Lo: page.lo[at]})
 		default:
-			buf = append(buf[:0], page.texts.At(at)...)
+			buf = append(buf[:0], page.strs.At(at)...)
 		}
 		f(i, buf)
 	}
 	return nil
 }
 
-// AppendID appends the text of a row's id. It decodes only what it needs.
+// AppendID appends the string of a row's id. It decodes only what it needs.
 func (r *Reader) AppendID(dst []byte, row int) ([]byte, error) {
 	if err := r.loadIDs(); err != nil {
 		return nil, err
@@ -424,7 +424,7 @@ func (r *Reader) appendID(dst []byte, dir *idDir, row int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		return append(dst, ids.texts.At(at)...), nil
+		return append(dst, ids.strs.At(at)...), nil
 	}
 	b, err := r.cachedRegion(dir.pages[page].ref)
 	if err != nil {

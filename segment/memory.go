@@ -42,7 +42,7 @@ type memory struct {
 	written bytes.Buffer // since the last chunk
 
 	chunks atomic.Pointer[[]chunk] // ascending
-	texts  sync.Map                // dictKey -> *batch.Strings
+	strs   sync.Map                // dictKey -> *batch.Strings
 }
 
 // chunk is what was written at once. bytes are followed by Pad readable ones.

@@ -73,18 +73,18 @@ func (s *Section) ReceivedAt(row int) (int64, error) {
 	return v * unit, nil
 }
 
-// StringAt returns the text of a row. ok is false if it has none. The bytes must not be modified.
-func (c Column) StringAt(row int, x *Scratch) (text []byte, ok bool, err error) {
+// StringAt returns the string of a row. ok is false if it has none. The bytes must not be modified.
+func (c Column) StringAt(row int, x *Scratch) (str []byte, ok bool, err error) {
 	if c.isBlank(row) {
 		return nil, false, nil
 	}
 	if c.c.form == formPlain {
 		var code [1]uint32
-		texts, err := c.plain(code[:], row, row+1, x)
+		strs, err := c.plain(code[:], row, row+1, x)
 		if err != nil || code[0] == 0 {
 			return nil, false, err
 		}
-		return texts.At(0), true, nil
+		return strs.At(0), true, nil
 	}
 	code, err := c.CodeAt(row)
 	if err != nil || code == 0 {

@@ -62,9 +62,9 @@ type dictKey struct {
 type dictionary struct {
 	ref
 	mu sync.Mutex
-	// texts are those that were decoded last, as long as a query uses them. The cache may drop them, and segments in
+	// strings are those that were decoded last, as long as a query uses them. The cache may drop them, and segments in
 	// memory have none.
-	texts weak.Pointer[batch.Strings]
+	strs weak.Pointer[batch.Strings]
 }
 
 var readCompressor = sync.OnceValue(encoding.NewCompressor)
@@ -421,7 +421,7 @@ func (r *Reader) eachBlock(c *column, rows, from, to int, f func(block []byte, f
 // decodedBlock is a bit of the cache keys of decoded blocks, which no offset has.
 const decodedBlock = 1 << 63
 
-// blockStrings returns the texts of a block without a dictionary, which begins with the given row.
+// blockStrings returns the strings of a block without a dictionary, which begins with the given row.
 func (r *Reader) blockStrings(c *column, l *encoding.Lane, first, n int) (*batch.Strings, error) {
 	k := cacheKey{r.file, decodedBlock | c.off + uint64(first/blockRows)} // a block has at least one byte
 	if v, ok := r.cache.get(k); ok {
@@ -441,7 +441,7 @@ func (r *Reader) blockStrings(c *column, l *encoding.Lane, first, n int) (*batch
 // dict returns the file's dictionary of a path and kind.
 func (r *Reader) dict(path uint32, kind batch.Kind) (*batch.Strings, error) {
 	if r.memory != nil {
-		if t, ok := r.memory.texts.Load(dictKey{path, kind}); ok {
+		if t, ok := r.memory.strs.Load(dictKey{path, kind}); ok {
 			return t.(*batch.Strings), nil
 		}
 	}
@@ -451,14 +451,14 @@ func (r *Reader) dict(path uint32, kind batch.Kind) (*batch.Strings, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if t := d.texts.Value(); t != nil {
+	if t := d.strs.Value(); t != nil {
 		return t, nil
 	}
 	t, err := r.decodeDict(d.ref, path)
 	if err != nil {
 		return nil, err
 	}
-	d.texts = weak.Make(t)
+	d.strs = weak.Make(t)
 	return t, nil
 }
 
@@ -469,7 +469,7 @@ func (r *Reader) decodeDict(ref ref, path uint32) (*batch.Strings, error) {
 	}
 	h := r.held.Load()
 	if h != nil {
-		if t, ok := h.texts.Load(ref.off); ok {
+		if t, ok := h.strs.Load(ref.off); ok {
 			return t.(*batch.Strings), nil
 		}
 	}
@@ -485,7 +485,7 @@ func (r *Reader) decodeDict(ref ref, path uint32) (*batch.Strings, error) {
 	}
 	t := &batch.Strings{Off: off, Bytes: bytes}
 	if h != nil {
-		h.texts.Store(ref.off, t)
+		h.strs.Store(ref.off, t)
 		return t, nil
 	}
 	r.cache.set(k, cached{decoded: t, bytes: uint32(4*len(off) + len(bytes))})

@@ -358,7 +358,7 @@ func (c Column) Present() int { return c.c.present }
 // Bounds returns the smallest and largest value of a column of numbers.
 func (c Column) Bounds() (lo, hi float64) { return c.c.min, c.c.max }
 
-// Dict returns the dictionary of a text column, or nil if its texts are stored inline.
+// Dict returns the dictionary of a text column, or nil if its strings are stored inline.
 func (c Column) Dict() (*batch.Strings, error) {
 	if c.c.form != formDict {
 		return nil, nil
@@ -367,7 +367,7 @@ func (c Column) Dict() (*batch.Strings, error) {
 }
 
 // Codes reads the rows [from, to). For text: 0 for no value, otherwise 1 + index into the returned
-// texts. For booleans: 0 for no value, 1 false, 2 true. For nulls: 0 or 1.
+// strings. For booleans: 0 for no value, 1 false, 2 true. For nulls: 0 or 1.
 func (c Column) Codes(dst []uint32, from, to int, x *Scratch) (*batch.Strings, error) {
 	if c.c.blank != nil {
 		return c.c.blank.codes(dst, from, to, x)
@@ -395,7 +395,7 @@ func (c Column) Codes(dst []uint32, from, to int, x *Scratch) (*batch.Strings, e
 }
 
 func (c Column) plain(dst []uint32, from, to int, x *Scratch) (*batch.Strings, error) {
-	texts := &batch.Strings{Off: []uint32{0}}
+	strs := &batch.Strings{Off: []uint32{0}}
 	err := c.s.r.eachBlock(c.c, c.s.rows, from, to, func(b []byte, first, n int) error {
 		x.Blocks++
 		l := encoding.NewLane(b)
@@ -411,8 +411,8 @@ func (c Column) plain(dst []uint32, from, to int, x *Scratch) (*batch.Strings, e
 		if err != nil {
 			return err
 		}
-		if texts.Len() == 0 && first >= from && first+n <= to { // the usual case: a whole block
-			*texts = batch.Strings{Off: slices.Clip(block.Off), Bytes: slices.Clip(block.Bytes)} // others use it, too
+		if strs.Len() == 0 && first >= from && first+n <= to { // the usual case: a whole block
+			*strs = batch.Strings{Off: slices.Clip(block.Off), Bytes: slices.Clip(block.Bytes)} // others use it, too
 			code := uint32(0)
 			out := dst[first-from : first-from+n]
 			for i, has := range x.codes {
@@ -431,14 +431,14 @@ func (c Column) plain(dst []uint32, from, to int, x *Scratch) (*batch.Strings, e
 				continue
 			}
 			if row >= from && row < to {
-				texts.Append(block.At(at))
-				dst[row-from] = uint32(texts.Len())
+				strs.Append(block.At(at))
+				dst[row-from] = uint32(strs.Len())
 			}
 			at++
 		}
 		return nil
 	})
-	return texts, err
+	return strs, err
 }
 
 // Numbers reads the rows [from, to) of a column of numbers. Rows without a value are NaN.

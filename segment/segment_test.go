@@ -22,7 +22,7 @@ type model struct {
 	rows  segment.Rows
 	ids   []batch.ID
 	num   []float64 // NaN for none
-	text  []string  // "" for none
+	str   []string  // "" for none
 	flag  []uint32  // 0, 1 false, 2 true
 	recv  []int64
 	user  []uint32
@@ -43,14 +43,14 @@ func randomModel(r *rand.Rand, n, days, names, persons int) *model {
 		m.rows.Person = append(m.rows.Person, uint32(r.IntN(persons)))
 		m.rows.Time = append(m.rows.Time, t)
 		m.ids = append(m.ids, batch.ID{Hi: r.Uint64()&^0xf000 | 0x4000, Lo: r.Uint64()>>2 | 1<<63})
-		num, text := math.NaN(), ""
+		num, str := math.NaN(), ""
 		if r.IntN(3) > 0 {
 			num = float64(r.IntN(10_000)) / 100
 		}
 		if r.IntN(4) > 0 {
-			text = fmt.Sprintf("value %d", r.IntN(1+n/4))
+			str = fmt.Sprintf("value %d", r.IntN(1+n/4))
 		}
-		m.num, m.text = append(m.num, num), append(m.text, text)
+		m.num, m.str = append(m.num, num), append(m.str, str)
 		m.flag = append(m.flag, uint32(r.IntN(3)))
 		m.recv = append(m.recv, 1_700_000_000_000_000+int64(i)*1000)
 		m.user = append(m.user, uint32(r.IntN(2)))
@@ -78,8 +78,8 @@ func (m *model) write(t testing.TB) []byte {
 		recv[out] = m.recv[i]
 		flags[out] = m.flag[i]
 		users[out] = m.user[i]
-		if m.text[i] != "" {
-			codes[out] = uint32(dict.Append([]byte(m.text[i]))) + 1
+		if m.str[i] != "" {
+			codes[out] = uint32(dict.Append([]byte(m.str[i]))) + 1
 		}
 	}
 	var b bytes.Buffer
@@ -164,7 +164,7 @@ func (m *model) checkSection(t *testing.T, r *rand.Rand, s *segment.Section, row
 		nums := make([]float64, n)
 		codes := make([]uint32, n)
 		flags := make([]uint32, n)
-		texts := m.readColumns(t, s, nums, codes, flags, from, to, &x)
+		strs := m.readColumns(t, s, nums, codes, flags, from, to, &x)
 		ids, err := s.Reader().IDs(s.FirstRow()+from, s.FirstRow()+to)
 		require.NoError(t, err)
 		if from < to {
@@ -184,9 +184,9 @@ func (m *model) checkSection(t *testing.T, r *rand.Rand, s *segment.Section, row
 			}
 			got := ""
 			if codes[i] != 0 {
-				got = string(texts.At(int(codes[i] - 1)))
+				got = string(strs.At(int(codes[i] - 1)))
 			}
-			require.Equal(t, m.text[row], got)
+			require.Equal(t, m.str[row], got)
 			require.Equal(t, m.flag[row], flags[i])
 		}
 	}
@@ -254,17 +254,17 @@ func checkPicks(t *testing.T, r *rand.Rand, s *segment.Section, x *segment.Scrat
 			require.Error(t, c.Match([]bool{true}, got, from, to, x), "numbers have no codes")
 			continue
 		}
-		texts, err := c.Codes(codes, from, to, x)
+		strs, err := c.Codes(codes, from, to, x)
 		require.NoError(t, err)
 		most := 3 // of booleans
-		if texts != nil {
-			most = texts.Len() + 1
+		if strs != nil {
+			most = strs.Len() + 1
 		}
 		marks := make([]bool, most)
 		for i := range marks {
 			marks[i] = r.IntN(2) == 0
 		}
-		if dict, err := c.Dict(); texts != nil && dict == nil {
+		if dict, err := c.Dict(); strs != nil && dict == nil {
 			require.NoError(t, err)
 			require.Error(t, c.Match(marks, got, from, to, x), "texts stand in place")
 			continue
@@ -276,7 +276,7 @@ func checkPicks(t *testing.T, r *rand.Rand, s *segment.Section, x *segment.Scrat
 	}
 }
 
-func (m *model) readColumns(t *testing.T, s *segment.Section, nums []float64, codes, flags []uint32, from, to int, x *segment.Scratch) (texts *batch.Strings) {
+func (m *model) readColumns(t *testing.T, s *segment.Section, nums []float64, codes, flags []uint32, from, to int, x *segment.Scratch) (strs *batch.Strings) {
 	t.Helper()
 	for i := range nums {
 		nums[i] = math.NaN()
@@ -291,20 +291,20 @@ func (m *model) readColumns(t *testing.T, s *segment.Section, nums []float64, co
 			require.NoError(t, err)
 			require.Equal(t, math.Float64bits(nums[0]), math.Float64bits(one))
 		case "properties.label":
-			texts, err = c.Codes(codes, from, to, x)
+			strs, err = c.Codes(codes, from, to, x)
 			require.NoError(t, err)
 			one, ok, err := c.StringAt(from, x)
 			require.NoError(t, err)
 			require.Equal(t, codes[0] != 0, ok)
 			if ok {
-				require.Equal(t, string(texts.At(int(codes[0]-1))), string(one))
+				require.Equal(t, string(strs.At(int(codes[0]-1))), string(one))
 			}
 		case "context.flag":
 			_, err = c.Codes(flags, from, to, x)
 			require.NoError(t, err)
 		}
 	}
-	return texts
+	return strs
 }
 
 func (m *model) checkTimelines(t *testing.T, s *segment.Reader) {
@@ -385,16 +385,16 @@ func FuzzAMutatedFileNeverPanics(f *testing.F) {
 
 func TestVerifyFindsTextsNumbersNamesAndIDs(t *testing.T) {
 	m := randomModel(rand.New(rand.NewPCG(7, 7)), 500, 2, 2, 20)
-	m.text[17], m.num[18] = "ada@example.com", 49151.125
+	m.str[17], m.num[18] = "ada@example.com", 49151.125
 	s := open(t, m.write(t))
-	for text, where := range map[string]string{
+	for str, where := range map[string]string{
 		"ada@": "properties.label", "49151.125": "properties.price of", "properties.pri": "name of a column", s.Sections()[0].Event(): "name of an event",
 		string(batch.AppendUUID(nil, m.ids[3])): "id of row",
 	} {
-		report, err := s.Verify(context.Background(), "absent", text)
+		report, err := s.Verify(context.Background(), "absent", str)
 		require.NoError(t, err)
-		require.NotEmpty(t, report.Found, text)
-		require.Contains(t, strings.Join(report.Found, "\n"), where, text)
+		require.NotEmpty(t, report.Found, str)
+		require.Contains(t, strings.Join(report.Found, "\n"), where, str)
 	}
 	report, err := s.Verify(context.Background(), "absent", "49151.126")
 	require.NoError(t, err)

@@ -165,7 +165,7 @@ func (c Column) Values() (codes, rows []uint32, ok bool) {
 }
 
 // Match sets a bit in out for each of the rows [from, to) whose code, as returned by Codes, is
-// marked in pass. The column must have codes, with texts in a dictionary if any. pass has an
+// marked in pass. The column must have codes, with strings in a dictionary if any. pass has an
 // element for each code and for 0.
 func (c Column) Match(pass []bool, out []uint64, from, to int, x *Scratch) error {
 	if c.c.form != formCodes && c.c.form != formDict {

@@ -32,10 +32,10 @@ const maxFound = 100
 // Verify reads every byte of the file, bypassing the cache. It checks that there are no gaps
 // between regions, all checksums match, every column decodes, keys are sorted, timelines, person
 // sets and value counts agree with the data, and that no id is missing in the filter or occurs
-// twice in events of the same day that were received on the same day. It also searches for texts in
+// twice in events of the same day that were received on the same day. It also searches for strings in
 // all stored data: values, ids, event names and column names. Numbers are searched in their written
 // form. It returns the first problem with its section and column.
-func (r *Reader) Verify(ctx context.Context, texts ...string) (*VerifyReport, error) {
+func (r *Reader) Verify(ctx context.Context, strs ...string) (*VerifyReport, error) {
 	fresh, err := Open(r.src, r.size, r.name, nil)
 	if err != nil {
 		return nil, err
@@ -44,9 +44,9 @@ func (r *Reader) Verify(ctx context.Context, texts ...string) (*VerifyReport, er
 		Name: r.name, Bytes: r.size, Rows: fresh.rows,
 		Sections: len(fresh.sections),
 	}}
-	for _, text := range texts {
-		if text != "" {
-			v.wanted = append(v.wanted, []byte(text))
+	for _, str := range strs {
+		if str != "" {
+			v.wanted = append(v.wanted, []byte(str))
 		}
 	}
 	if err := v.run(ctx); err != nil {
@@ -59,7 +59,7 @@ type verifier struct {
 	r       *Reader
 	x       Scratch
 	wanted  [][]byte
-	text    []byte // of a number or id to search
+	str     []byte // of a number or id to search
 	report  *VerifyReport
 	regions []ref
 }
@@ -107,9 +107,9 @@ func (r *Reader) pathName(k dictKey) string {
 }
 
 // look records the position of a searched text.
-func (v *verifier) look(text []byte, format string, args ...any) {
+func (v *verifier) look(str []byte, format string, args ...any) {
 	for _, w := range v.wanted {
-		if len(v.report.Found) < maxFound && grep.Contains(text, w) {
+		if len(v.report.Found) < maxFound && grep.Contains(str, w) {
 			v.report.Found = append(v.report.Found, fmt.Sprintf(format, args...)+fmt.Sprintf(": %q", w))
 		}
 	}
@@ -118,8 +118,8 @@ func (v *verifier) look(text []byte, format string, args ...any) {
 // lookNumber searches the written form of a number.
 func (v *verifier) lookNumber(c Column, n float64) {
 	if len(v.wanted) > 0 {
-		v.text = strconv.AppendFloat(v.text[:0], n, 'f', -1, 64)
-		v.look(v.text, "%s of %s, day %d", c.Path(), c.s.name, c.s.day)
+		v.str = strconv.AppendFloat(v.str[:0], n, 'f', -1, 64)
+		v.look(v.str, "%s of %s, day %d", c.Path(), c.s.name, c.s.day)
 	}
 }
 
@@ -204,8 +204,8 @@ func (v *verifier) column(s *Section, c Column) error {
 			if h {
 				present++
 				if len(v.wanted) > 0 {
-					v.text = strconv.AppendInt(v.text[:0], vals[i], 10)
-					v.look(v.text, "%s of %s, day %d", c.Path(), s.name, s.day)
+					v.str = strconv.AppendInt(v.str[:0], vals[i], 10)
+					v.look(v.str, "%s of %s, day %d", c.Path(), s.name, s.day)
 				}
 			}
 		}
@@ -217,7 +217,7 @@ func (v *verifier) column(s *Section, c Column) error {
 			return s.Received(make([]int64, s.rows), 0, s.rows, &v.x)
 		}
 		codes := make([]uint32, s.rows)
-		texts, err := c.Codes(codes, 0, s.rows, &v.x)
+		strs, err := c.Codes(codes, 0, s.rows, &v.x)
 		if err != nil {
 			return err
 		}
@@ -229,8 +229,8 @@ func (v *verifier) column(s *Section, c Column) error {
 			return corrupt("the value counts in the directory do not match the codes")
 		}
 		if c.c.form == formPlain {
-			for i := range texts.Len() {
-				v.look(texts.At(i), "%s of %s, day %d", c.Path(), s.name, s.day)
+			for i := range strs.Len() {
+				v.look(strs.At(i), "%s of %s, day %d", c.Path(), s.name, s.day)
 			}
 		}
 	}
@@ -303,7 +303,7 @@ func (v *verifier) ids() error {
 		return err
 	}
 	seen := make(map[batch.ID]int, v.r.rows) // 1 + row
-	texts := map[string]int{}
+	strs := map[string]int{}
 	for i, id := range all.IDs {
 		isString := all.Strings != nil && all.Strings[i] != nil
 		if isString {
@@ -314,8 +314,8 @@ func (v *verifier) ids() error {
 		}
 		before := seen[id]
 		if isString {
-			before = texts[string(all.Strings[i])]
-			texts[string(all.Strings[i])] = i + 1
+			before = strs[string(all.Strings[i])]
+			strs[string(all.Strings[i])] = i + 1
 		} else {
 			seen[id] = i + 1
 		}
@@ -325,8 +325,8 @@ func (v *verifier) ids() error {
 			}
 		}
 		if len(v.wanted) > 0 {
-			v.text = all.AppendText(v.text[:0], i)
-			v.look(v.text, "id of row %d", i)
+			v.str = all.AppendText(v.str[:0], i)
+			v.look(v.str, "id of row %d", i)
 		}
 	}
 	return nil

@@ -210,15 +210,15 @@ func (w *Writer) Users(refs []uint32) { w.codes("", kindUser, refs, formCodes) }
 func (w *Writer) Anons(refs []uint32) { w.codes("", kindAnon, refs, formCodes) }
 
 // Sources writes the source of each row: 0 for none, otherwise 1 + index into dict.
-func (w *Writer) Sources(codes []uint32, dict *batch.Strings) { w.text("", kindSource, codes, dict) }
+func (w *Writer) Sources(codes []uint32, dict *batch.Strings) { w.str("", kindSource, codes, dict) }
 
 // Shapes writes the shape of each row, like Sources.
-func (w *Writer) Shapes(codes []uint32, dict *batch.Strings) { w.text("", kindShape, codes, dict) }
+func (w *Writer) Shapes(codes []uint32, dict *batch.Strings) { w.str("", kindShape, codes, dict) }
 
 // Text writes a text column: 0 for no value, otherwise 1 + index into dict. It is stored with a
 // dictionary if that is smaller.
 func (w *Writer) Text(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
-	w.text(path, kind, codes, dict)
+	w.str(path, kind, codes, dict)
 }
 
 // Bools writes a column of booleans: 0 for no value, 1 false, 2 true.
@@ -249,7 +249,7 @@ func (w *Writer) codes(path string, kind batch.Kind, codes []uint32, form byte) 
 	}
 }
 
-func (w *Writer) text(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
+func (w *Writer) str(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
 	present, distinct := 0, 0
 	remap := make([]uint32, dict.Len()+1) // given code to code in the file, by first use
 	for _, c := range codes {
@@ -284,14 +284,14 @@ func (w *Writer) text(path string, kind batch.Kind, codes []uint32, dict *batch.
 	w.codes(path, kind, mapped, formDict)
 }
 
-// dictionary writes the texts of dict that are used.
+// dictionary writes the strings of dict that are used.
 func (w *Writer) dictionary(path string, kind batch.Kind, dict *batch.Strings, used []uint32) {
 	if w.memory != nil {
-		texts := &batch.Strings{Off: make([]uint32, 0, len(used)+1)}
+		strs := &batch.Strings{Off: make([]uint32, 0, len(used)+1)}
 		for _, d := range used {
-			texts.Append(dict.At(int(d)))
+			strs.Append(dict.At(int(d)))
 		}
-		w.memory.texts.Store(dictKey{w.path(path), kind}, texts)
+		w.memory.strs.Store(dictKey{w.path(path), kind}, strs)
 		return
 	}
 	lengths := make([]uint32, len(used))
@@ -306,7 +306,7 @@ func (w *Writer) dictionary(path string, kind batch.Kind, dict *batch.Strings, u
 	w.dicts = append(w.dicts, dictDir{path: w.path(path), kind: kind, ref: w.region(body)})
 }
 
-// plain writes texts that rarely repeat:
+// plain writes strings that rarely repeat:
 //
 //	| lane of 0 absent, 1 present | lane of lengths | blob |
 func (w *Writer) plain(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
@@ -336,7 +336,7 @@ func (w *Writer) plain(path string, kind batch.Kind, codes []uint32, dict *batch
 				lengths = append(lengths, uint32(n))
 				size += n
 			}
-			bytes = slices.Grow(bytes[:0], size) // megabytes of long texts would be copied many times
+			bytes = slices.Grow(bytes[:0], size) // megabytes of long strings would be copied many times
 			for _, c := range codes[from:to] {
 				if c != 0 {
 					bytes = append(bytes, dict.At(int(c-1))...)

@@ -32,14 +32,14 @@ const (
 	grepBytes  = 1 << 20
 )
 
-// Place is an occurrence of a text.
+// Place is an occurrence of a string.
 type Place struct {
 	File  string `json:"file"`
 	Where string `json:"where"`
 	Text  string `json:"text"`
 }
 
-// Found is the result of Grep. A text is gone if Places and Undecoded are empty.
+// Found is the result of Grep. A string is gone if Places and Undecoded are empty.
 type Found struct {
 	Files  int     `json:"files"`
 	Bytes  int64   `json:"bytes"`
@@ -51,10 +51,10 @@ type Found struct {
 	Projects []string `json:"projects,omitempty"`
 }
 
-// Gone reports whether the texts are proven to be absent.
+// Gone reports whether the strings are proven to be absent.
 func (f *Found) Gone() bool { return len(f.Places) == 0 && len(f.Undecoded) == 0 }
 
-// Grep searches all files of a data directory, a backup or any other directory for texts, both as
+// Grep searches all files of a data directory, a backup or any other directory for strings, both as
 // raw bytes and decoded. It decodes segments (including leftovers), all records of log files
 // (including truncated parts), documents and snapshots. Numbers and UUIDs are found in their
 // written form. Dedupe filters contain only keyed hashes.
@@ -221,7 +221,7 @@ type grepper struct {
 	inUse    bool // whether objects are searched too
 }
 
-// pattern is an encoding in which a text can occur in a file.
+// pattern is an encoding in which a string can occur in a file.
 type pattern struct {
 	text, form string
 	bytes      []byte
@@ -297,7 +297,7 @@ func (g *grepper) place(name, where, text string) {
 	}
 }
 
-// count notes an occurrence of a text in the current file, and reports whether there is room to list its place.
+// count notes an occurrence of a string in the current file, and reports whether there is room to list its place.
 func (g *grepper) count(text string) (listed bool) {
 	if g.perFile[text] == maxPerFile || len(g.found.Places) == MaxPlaces {
 		g.found.More++
@@ -307,7 +307,7 @@ func (g *grepper) count(text string) (listed bool) {
 	return true
 }
 
-// look records the texts in decoded data.
+// look records the strings in decoded data.
 func (g *grepper) look(name, where string, decoded []byte) {
 	for _, t := range g.texts {
 		if grep.Contains(decoded, []byte(t)) {
@@ -340,7 +340,7 @@ func (g *grepper) file(ctx context.Context, name string) error {
 		g.undecoded(name, errors.New("its events are in object storage; search while the server is running"))
 	case strings.HasSuffix(base, ".docs"):
 		g.whole(name, f, func(b []byte) error {
-			return engine.DocumentTexts(b, func(where string, text []byte) { g.look(name, where, text) })
+			return engine.DocumentStrings(b, func(where string, text []byte) { g.look(name, where, text) })
 		})
 	case strings.HasSuffix(base, ".traits"):
 		g.whole(name, f, func(b []byte) error {
@@ -383,7 +383,7 @@ func (g *grepper) raw(ctx context.Context, name string, f vfs.File) error {
 				if i < 0 || at+i >= grepBytes { // the next piece starts there
 					break
 				}
-				if g.count(p.text) { // a short text can be at millions of places
+				if g.count(p.text) { // a short string can be at millions of places
 					where := fmt.Sprintf("%s at offset %d", p.form, off+int64(at+i))
 					g.found.Places = append(g.found.Places, Place{g.rel(name), where, p.text})
 				}
@@ -428,7 +428,7 @@ func (g *grepper) whole(name string, f vfs.File, read func([]byte) error) {
 
 func (g *grepper) log(name string, b []byte) error {
 	return logstore.EachRecord(name, b, func(offset int, data []byte) error {
-		return engine.EntryTexts(data, func(where string, text []byte) {
+		return engine.EntryStrings(data, func(where string, text []byte) {
 			g.look(name, fmt.Sprintf("%s in the entry at offset %d", where, offset), text)
 		})
 	})

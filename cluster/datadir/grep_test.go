@@ -25,7 +25,7 @@ func grepFor(t testing.TB, dir string, texts ...string) *datadir.Found {
 	return found
 }
 
-// files are the types of the files in which a text was found.
+// files are the types of the files in which a string was found.
 func typesOf(found *datadir.Found) map[string]bool {
 	types := map[string]bool{}
 	for _, p := range found.Places {

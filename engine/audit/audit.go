@@ -41,7 +41,7 @@ var ErrEntry = errors.New("invalid entry of the audit log")
 //
 //	| uvarint first | uvarint records | records: varint time | text JSON |
 //
-// A text is a uvarint length and its bytes.
+// A string is a uvarint length and its bytes.
 func AppendEntry(dst []byte, first uint64, records []Record) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, first), uint64(len(records)))
 	for i := range records {

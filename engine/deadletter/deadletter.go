@@ -72,7 +72,7 @@ func AppendBounds(dst []byte, b Bounds) []byte {
 //
 //	| text id | name | source | reason | message | path | uvarint version | varint received | text event |
 //
-// A text is a uvarint length and its bytes.
+// A string is a uvarint length and its bytes.
 func Append(dst []byte, l *Letter) []byte {
 	for _, t := range []string{l.ID, l.Name, l.Source, l.Reason, l.Message, l.Path} {
 		dst = encoding.AppendPrefixed(dst, t)
@@ -148,7 +148,7 @@ type labels struct {
 }
 
 // sumOf returns the checksum of an encoded dead letter: XXH64 of its contribution to the hash of
-// the state, "l" and two texts.
+// the state, "l" and two strings.
 func sumOf(encoded []byte, index uint64) uint64 {
 	b := encoding.AppendPrefixed(append(make([]byte, 0, len(encoded)+32), 'l'), encoded)
 	return xxhash.Sum64(encoding.AppendPrefixed(b, binary.AppendUvarint(nil, index)))

@@ -391,9 +391,9 @@ func TestLettersAreReadWhileCheckpointsReplaceTheFile(t *testing.T) {
 // TestTheIndexTakesAFractionOfTheLetters measures memory. SPOOR_LETTERS sets how many letters there are.
 func TestTheIndexTakesAFractionOfTheLetters(t *testing.T) {
 	n := 20_000
-	if text := os.Getenv("SPOOR_LETTERS"); text != "" {
+	if str := os.Getenv("SPOOR_LETTERS"); str != "" {
 		var err error
-		n, err = strconv.Atoi(text)
+		n, err = strconv.Atoi(str)
 		require.NoError(t, err)
 	}
 	fsys, dir := vfs.OS(), t.TempDir()

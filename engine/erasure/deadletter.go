@@ -79,8 +79,8 @@ func (r *Request) DeadLetters(userID []byte, anonymousIDs [][]byte) (taken func(
 		case r.Kind == Field:
 			return slices.ContainsFunc(p.paths, l.has)
 		}
-		text, _ := l.Timestamp.(string)
-		t, ok := event.ParseTime([]byte(text))
+		str, _ := l.Timestamp.(string)
+		t, ok := event.ParseTime([]byte(str))
 		return !ok || t >= p.from && t < p.to
 	}, nil
 }

@@ -181,7 +181,7 @@ func Parse(b []byte) (*Request, error) {
 	return r, r.Check()
 }
 
-// parsed is a request with its texts parsed.
+// parsed is a request with its strings parsed.
 type parsed struct {
 	where    parser.Expr
 	from, to int64 // microseconds, to exclusive
@@ -232,14 +232,14 @@ func columnPath(field string) (string, error) {
 }
 
 // moment parses a date or time. The default time zone is UTC.
-func moment(name, text, otherwise string) (int64, error) {
-	if text == "" {
+func moment(name, str, otherwise string) (int64, error) {
+	if str == "" {
 		if otherwise == "" {
 			return noUpperBoundTo, nil
 		}
-		text = otherwise
+		str = otherwise
 	}
-	if t, ok := value.ParseTime(text); ok && t.Micros >= batch.MinTime && t.Micros <= noUpperBoundTo {
+	if t, ok := value.ParseTime(str); ok && t.Micros >= batch.MinTime && t.Micros <= noUpperBoundTo {
 		return t.Micros, nil
 	}
 	return 0, refuse("invalid %s; write 2026-05-01 or 2026-05-01T10:30:00Z", name)

@@ -323,7 +323,7 @@ func (d *Decoder) commit(p int, newID func() [16]byte) (row int, assigned bool) 
 			l.node.columns[l.kind] = c
 		}
 		switch l.kind {
-		case batch.KindString, batch.KindNumText, batch.KindJSON:
+		case batch.KindString, batch.KindNumString, batch.KindJSON:
 			c.Text(row, d.text(span{uint32(l.bits >> 32), uint32(l.bits)}))
 		case batch.KindNumber:
 			c.Number(row, math.Float64frombits(l.bits))

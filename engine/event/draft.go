@@ -78,23 +78,23 @@ func (d *Decoder) govern(p int, newID func() [16]byte) bool {
 // the path. Notes can disappear at any time.
 type Memo struct{ Key, Rule any }
 
-// Draft is an event that was read but is not in the batch yet. Returned texts share memory and are
-// valid as long as the Draft. Texts passed in are copied.
+// Draft is an event that was read but is not in the batch yet. Returned strings share memory and are
+// valid as long as the Draft. Strings passed in are copied.
 type Draft struct{ d *Decoder }
 
 // Name returns the eventName.
 func (g *Draft) Name() []byte { return g.d.text(g.d.ev.name) }
 
-// ID returns the eventId as it was sent, or an empty text.
+// ID returns the eventId as it was sent, or an empty string.
 func (g *Draft) ID() []byte { return g.d.text(g.d.ev.id) }
 
-// UserID returns the userId, or an empty text.
+// UserID returns the userId, or an empty string.
 func (g *Draft) UserID() []byte { return g.d.text(g.d.ev.user) }
 
-// AnonymousID returns the anonymousId, or an empty text.
+// AnonymousID returns the anonymousId, or an empty string.
 func (g *Draft) AnonymousID() []byte { return g.d.text(g.d.ev.anon) }
 
-// Source returns the source of the write key, or an empty text.
+// Source returns the source of the write key, or an empty string.
 func (g *Draft) Source() []byte { return g.d.sourceOfEvent() }
 
 // Origin returns where the event comes from.

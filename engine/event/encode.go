@@ -190,7 +190,7 @@ func appendValue(dst []byte, l *Leaf) []byte {
 	switch l.Kind {
 	case batch.KindString:
 		return appendString(dst, l.Text)
-	case batch.KindNumText, batch.KindJSON:
+	case batch.KindNumString, batch.KindJSON:
 		return append(dst, l.Text...)
 	case batch.KindNumber:
 		return appendNumber(dst, l.Num)

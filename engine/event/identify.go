@@ -146,7 +146,7 @@ func (d *Decoder) identify(p int, about *callMembers) int {
 func (d *Decoder) leafAt(l *leaf, path string) Leaf {
 	out := Leaf{Path: path, Kind: l.kind}
 	switch l.kind {
-	case batch.KindString, batch.KindNumText, batch.KindJSON:
+	case batch.KindString, batch.KindNumString, batch.KindJSON:
 		out.Text = d.text(span{uint32(l.bits >> 32), uint32(l.bits)})
 	case batch.KindNumber:
 		out.Num = math.Float64frombits(l.bits)

@@ -181,7 +181,7 @@ func (d *Decoder) longNumber(p int, n *node) int {
 	if sent.equal(&short) {
 		return d.push(n, batch.KindNumber, math.Float64bits(f), end)
 	}
-	return d.pushString(n, batch.KindNumText, span{uint32(p), uint32(end - p)}, end)
+	return d.pushString(n, batch.KindNumString, span{uint32(p), uint32(end - p)}, end)
 }
 
 // decimal is a number as digits without leading and trailing zeros, times ten to the power of exp.

@@ -12,7 +12,7 @@ import (
 // duplicate names by the stamp, and knows which members have a meaning.
 type node struct {
 	key    string
-	quoted string // the name in compact JSON, including quotes; a text that never matches if it needs an escape
+	quoted string // the name in compact JSON, including quotes; a string that never matches if it needs an escape
 	head   uint64 // first 8 bytes of quoted, or fewer, masked by mask
 	tail   uint64 // last 8 bytes of quoted, if it has that many
 	mask   uint64
@@ -65,7 +65,7 @@ const (
 
 func newRoot() *node { return &node{flat: true} }
 
-// setQuoted prepares standsAt. A name that needs an escape gets a text that never matches.
+// setQuoted prepares standsAt. A name that needs an escape gets a string that never matches.
 func (n *node) setQuoted() {
 	n.quoted = "\x00"
 	if !strings.ContainsFunc(n.key, func(r rune) bool { return r < 0x20 || r == '"' || r == '\\' }) {

@@ -119,7 +119,7 @@ func (d *Decoder) markRepairs() {
 }
 
 // Repair returns a JSON object of another format than that of events as valid JSON, with the same repairs
-// except those of times. Texts of the members in ids stay different. ok is false if that is impossible.
+// except those of times. Strings of the members in ids stay different. ok is false if that is impossible.
 func Repair(object []byte, ids map[string]bool) (valid []byte, kinds Repairs, ok bool) {
 	limits := DefaultLimits()
 	p := space(object, 0)
@@ -133,7 +133,7 @@ func Repair(object []byte, ids map[string]bool) (valid []byte, kinds Repairs, ok
 	return r.out, r.kinds, true
 }
 
-// ValidString returns a text in UTF-8, and the text itself if it is. Other texts are read as Latin-1.
+// ValidString returns its argument if that is UTF-8, and otherwise reads it as Latin-1.
 func ValidString(text []byte) []byte {
 	r := repairer{}
 	return r.validString(text)
@@ -145,7 +145,7 @@ func NormalizeTime(text string) string {
 	return string(fromBuddhist(withASCIIDigits([]byte(text))))
 }
 
-// StandsForNoTime reports whether a text is what languages and databases write for a time that was never set.
+// StandsForNoTime reports whether a string is what languages and databases write for a time that was never set.
 func StandsForNoTime(text string) bool { return standsForNoTime([]byte(text)) }
 
 // CanRepairTime reports whether a timestamp that is not valid can be repaired.
@@ -334,7 +334,7 @@ func (r *repairer) scalar(p int) int {
 	return -1
 }
 
-// isNumber reports whether a text is a JSON number.
+// isNumber reports whether a string is a JSON number.
 func isNumber(text []byte) bool {
 	text = bytes.TrimPrefix(text, []byte{'-'})
 	i := digitsEnd(text, 0)
@@ -420,7 +420,7 @@ func (r *repairer) appendLost(dst, sent []byte) []byte {
 // firstLatin1 is the first printable character of Latin-1 beyond ASCII.
 const firstLatin1 = 0xa0
 
-// validString returns a text in UTF-8. Single bytes that are no UTF-8 are read as Latin-1, unless other
+// validString returns a string in UTF-8. Single bytes that are no UTF-8 are read as Latin-1, unless other
 // characters of the text are UTF-8; then the text was damaged.
 func (r *repairer) validString(text []byte) []byte {
 	if utf8.Valid(text) {
@@ -452,7 +452,7 @@ func (r *repairer) validString(text []byte) []byte {
 	return out
 }
 
-// partialRune returns the length of the incomplete character at the start of a text, at least 1.
+// partialRune returns the length of the incomplete character at the start of a string, at least 1.
 func partialRune(text []byte) int {
 	for size := min(len(text), utf8.UTFMax-1); size > 1; size-- {
 		if !utf8.FullRune(text[:size]) {
@@ -503,7 +503,7 @@ func isReadableTime(text []byte) bool {
 	return ok
 }
 
-// standsForNoTime reports whether a text is what languages and databases write for a time that was never
+// standsForNoTime reports whether a string is what languages and databases write for a time that was never
 // set: Go and .NET use the year 1, MySQL the year 0.
 func standsForNoTime(text []byte) bool {
 	switch strings.ToLower(string(bytes.Trim(text, "+-"))) {

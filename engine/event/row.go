@@ -6,7 +6,7 @@ import (
 	"spoor/segment/batch"
 )
 
-// RowOf returns a row of a batch with its source. It shares the batch's texts.
+// RowOf returns a row of a batch with its source. It shares the batch's strings.
 func RowOf(b *batch.Batch, row int) *Row {
 	e := &Row{ID: b.IDString(nil, row), Time: b.Times[row]}
 	e.Name, _ = b.Names.At(row)
@@ -28,7 +28,7 @@ func RowOf(b *batch.Batch, row int) *Row {
 	return e
 }
 
-// EachRow calls f with each row of a batch, in order. The row and its texts are valid until f returns.
+// EachRow calls f with each row of a batch, in order. The row and its strings are valid until f returns.
 func EachRow(b *batch.Batch, f func(e *Row) error) error {
 	next := make([]int, len(b.Columns)) // value of each column
 	e := &Row{}

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// span is a text of the current event: in the input or, if it was unescaped, in the decoder's
+// span is a string of the current event: in the input or, if it was unescaped, in the decoder's
 // scratch memory.
 type span struct{ off, n uint32 }
 

@@ -4,7 +4,7 @@ import (
 	"strconv"
 )
 
-// shape is a short text that records how an event was written. Usually all rows of a batch share
+// shape is a short string that records how an event was written. Usually all rows of a batch share
 // it:
 //
 //   - no timestamp
@@ -72,7 +72,7 @@ func (s *shape) appendText(dst, extra []byte) []byte {
 	return dst
 }
 
-// parseShape parses what appendText wrote. ok is false for other texts, for example of rows that
+// parseShape parses what appendText wrote. ok is false for other strings, for example of rows that
 // were not created by this package.
 func parseShape(t []byte) (s shape, extra []byte, ok bool) {
 	if n := len(t); n >= 6 && t[n-5] == ' ' {

@@ -228,7 +228,7 @@ func (x *Graph) Name(person uint32) string {
 	return ""
 }
 
-// anonymousSuffix tells a visitor who never signed in from a user whose id has the same text.
+// anonymousSuffix tells a visitor who never signed in from a user whose id has the same string.
 const anonymousSuffix = " (anonymous)"
 
 // UniqueName is Name with a suffix if the person is anonymous and its name is also a userId. The caller

@@ -1,6 +1,6 @@
 package person
 
-// Prefixes of the keys of persons outside of the store. A userId and an anonymousId can have the same text, and are two persons then.
+// Prefixes of the keys of persons outside of the store. A userId and an anonymousId can have the same string, and are two persons then.
 const (
 	UserPrefix       = "u:"
 	DevicePrefix     = "a:" // stands for the user of the device, if it has one

@@ -65,8 +65,8 @@ func (p *Past) UserID(person, ref uint32) []byte {
 	if !ok || !named {
 		return nil
 	}
-	if text, ok := p.userStrings[user]; ok {
-		return text
+	if str, ok := p.userStrings[user]; ok {
+		return str
 	}
 	return present(p.users.Text(user))
 }
@@ -81,8 +81,8 @@ func (p *Past) AnonymousID(person, ref uint32) []byte {
 	if !ok || !named {
 		return nil
 	}
-	if text, ok := p.anonStrings[anon]; ok {
-		return text
+	if str, ok := p.anonStrings[anon]; ok {
+		return str
 	}
 	return present(p.anons.Text(anon))
 }

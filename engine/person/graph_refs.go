@@ -80,11 +80,11 @@ func (x *Graph) AnonymousID(person, ref uint32) []byte {
 }
 
 // present returns nil for a deleted id: known ids are not empty.
-func present(text []byte) []byte {
-	if len(text) == 0 {
+func present(str []byte) []byte {
+	if len(str) == 0 {
 		return nil
 	}
-	return text
+	return str
 }
 
 // Nameless reports whether the ids of a person were deleted. The caller holds the lock.

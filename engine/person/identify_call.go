@@ -23,7 +23,7 @@ var ErrIdentifyCall = errors.New("invalid identify calls")
 //
 //	| text userId | text anonymousId | varint time | uvarint n | n x (text path, text value) |
 //
-// A text is a uvarint length and its bytes. Absent ids are empty.
+// A string is a uvarint length and its bytes. Absent ids are empty.
 func AppendIdentifyCall(dst []byte, c *IdentifyCall) []byte {
 	dst = encoding.AppendPrefixed(encoding.AppendPrefixed(dst, c.UserID), c.AnonymousID)
 	dst = binary.AppendUvarint(binary.AppendVarint(dst, c.Time), uint64(len(c.Traits)))

@@ -22,11 +22,11 @@ import (
 // depends only on stored data, so replicas agree.
 const (
 	MaxTraitsPerPerson     = 1000      // number of values of a person; merged persons can have more
-	MaxTraitBytesPerPerson = 128 << 10 // total text size of a person
-	MaxTraitValueBytes     = 16 << 10  // size of a text
+	MaxTraitBytesPerPerson = 128 << 10 // total string size of a person
+	MaxTraitValueBytes     = 16 << 10  // size of a string
 	MaxTraitPaths          = 2000      // number of paths in use
 
-	// A value counts its text and cellBytes, which is at least what the file needs for the rest. So
+	// A value counts its string and cellBytes, which is at least what the file needs for the rest. So
 	// the length of a frame fits in 32 bits.
 	maxBytes  int64 = 4 << 30
 	cellBytes       = 48

@@ -18,7 +18,7 @@ import (
 //
 //	body:  uvarint log index | operations
 //
-// Operations consist of numbers (uvarint) and texts (uvarint length and bytes). Paths, values and
+// Operations consist of numbers (uvarint) and strings (uvarint length and bytes). Paths, values and
 // stamps are numbered in the order of their appearance:
 //
 //	1 path text                                                   the next path
@@ -184,7 +184,7 @@ func (s *TraitStore) compact(dst []byte) []byte {
 	return append(dst, columns...)
 }
 
-// A value is stored as its kind, one byte, followed by its text or the 8 bytes of a number.
+// A value is stored as its kind, one byte, followed by its string or the 8 bytes of a number.
 func appendValue(dst []byte, l *event.Leaf) []byte {
 	dst = append(dst, byte(l.Kind))
 	switch l.Kind {
@@ -237,7 +237,7 @@ func leafOf(path string, value []byte) (l event.Leaf, ok bool) {
 		l.Bool = value[0] == 1
 	case batch.KindNull:
 		return l, len(value) == 0
-	case batch.KindString, batch.KindNumText, batch.KindJSON:
+	case batch.KindString, batch.KindNumString, batch.KindJSON:
 		l.Text = value
 	default:
 		return l, false

@@ -53,12 +53,12 @@ func (r *reader) op() {
 	s := r.s
 	switch op := r.Uvarint(); op {
 	case opPath:
-		text := r.Prefixed()
-		if r.Err() == nil && s.byPath[string(text)] != nil {
-			r.Failf("duplicate path %q", text)
+		str := r.Prefixed()
+		if r.Err() == nil && s.byPath[string(str)] != nil {
+			r.Failf("duplicate path %q", str)
 		}
 		if r.Err() == nil {
-			s.column(string(text)).logged = true
+			s.column(string(str)).logged = true
 		}
 	case opSet:
 		r.set()

@@ -8,7 +8,7 @@ import (
 	"spoor/engine/event"
 )
 
-// Person returns a person's traits, sorted by path. Their texts must not be modified.
+// Person returns a person's traits, sorted by path. Their strings must not be modified.
 func (s *TraitStore) Person(person uint32) []event.Leaf {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

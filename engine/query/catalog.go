@@ -346,7 +346,7 @@ func valueOf(leaf event.Leaf) any {
 }
 
 var kindNames = [...]string{
-	batch.KindString: "string", batch.KindNumber: "number", batch.KindInt: "number", batch.KindNumText: "number",
+	batch.KindString: "string", batch.KindNumber: "number", batch.KindInt: "number", batch.KindNumString: "number",
 	batch.KindBool: "boolean", batch.KindNull: "null", batch.KindJSON: "json",
 }
 

@@ -50,7 +50,7 @@ func isTime(layout, text string) bool {
 	return err == nil
 }
 
-// hasFormat reports whether a text has the format of a field. Personal data that was redacted before,
+// hasFormat reports whether a string has the format of a field. Personal data that was redacted before,
 // such as "[email]" in a dead letter, has any format.
 func (f *field) hasFormat(text []byte) bool {
 	isRedacted := len(text) > 2 && text[0] == '[' && text[len(text)-1] == ']'

@@ -15,11 +15,11 @@ import (
 // Profile collects what the properties of events look like. It is an event.Governor that counts the
 // decoded events.
 type Profile struct {
-	// Enums proposes the values of fields with few distinct texts. Without it, new values stay valid.
+	// Enums proposes the values of fields with few distinct strings. Without it, new values stay valid.
 	Enums  bool
 	Events int
 	fields map[string]*fieldProfile
-	// Personal reports whether a text is personal data. It may be nil.
+	// Personal reports whether a string is personal data. It may be nil.
 	Personal func(path string, text []byte) bool
 }
 
@@ -27,7 +27,7 @@ type fieldProfile struct {
 	events   int
 	kinds    kinds
 	texts    map[string]int // nil if there are too many
-	count    int            // number of texts
+	count    int            // number of strings
 	personal bool
 }
 
@@ -87,7 +87,7 @@ func (f *fieldProfile) note(d *event.Draft, i int) {
 		}
 	case batch.KindInt:
 		f.kinds |= isInteger
-	case batch.KindNumText:
+	case batch.KindNumString:
 		f.kinds |= isNumber
 	case batch.KindBool:
 		f.kinds |= isBoolean
@@ -113,7 +113,7 @@ type draftSchema struct {
 }
 
 // Schema returns a schema that all counted events match: types, properties that every event had,
-// masking of personal data, and the values of few distinct texts if Enums is set.
+// masking of personal data, and the values of few distinct strings if Enums is set.
 func (p *Profile) Schema() (jsontext.Value, error) {
 	root := &draftSchema{Type: "object", events: p.Events}
 	paths := make([]string, 0, len(p.fields))

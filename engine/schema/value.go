@@ -47,7 +47,7 @@ func leafValue(l *event.Leaf) value {
 		return value{kind: isNumber, num: l.Num}
 	case batch.KindInt:
 		return value{kind: isNumber, decimal: strconv.FormatInt(l.Int, 10)}
-	case batch.KindNumText:
+	case batch.KindNumString:
 		return value{kind: isNumber, decimal: string(l.Text)}
 	case batch.KindBool:
 		return value{kind: isBoolean, boolean: l.Bool}

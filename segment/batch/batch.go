@@ -14,13 +14,13 @@ type Kind uint8
 
 // Kinds are written to disk and must not change.
 const (
-	KindString  Kind = 1 // UTF-8 text
-	KindNumber  Kind = 2 // a float64 whose shortest decimal form equals the number that was sent
-	KindInt     Kind = 3 // an int64 that a float64 cannot hold exactly
-	KindNumText Kind = 4 // any other number, as the original text
-	KindBool    Kind = 5
-	KindNull    Kind = 6 // an explicit null
-	KindJSON    Kind = 7 // an array, an empty object, or a subtree beyond the flattening limits, as compact JSON
+	KindString    Kind = 1 // UTF-8 text
+	KindNumber    Kind = 2 // a float64 whose shortest decimal form equals the number that was sent
+	KindInt       Kind = 3 // an int64 that a float64 cannot hold exactly
+	KindNumString Kind = 4 // any other number, as the original text
+	KindBool      Kind = 5
+	KindNull      Kind = 6 // an explicit null
+	KindJSON      Kind = 7 // an array, an empty object, or a subtree beyond the flattening limits, as compact JSON
 )
 
 // String returns the name of the kind in JSON.
@@ -32,7 +32,7 @@ func (k Kind) String() string {
 		return "number"
 	case KindInt:
 		return "integer"
-	case KindNumText:
+	case KindNumString:
 		return "decimal"
 	case KindBool:
 		return "boolean"
@@ -45,7 +45,7 @@ func (k Kind) String() string {
 }
 
 // HasBytes reports whether values of the kind are byte strings (see Column.Text).
-func (k Kind) HasBytes() bool { return k == KindString || k == KindNumText || k == KindJSON }
+func (k Kind) HasBytes() bool { return k == KindString || k == KindNumString || k == KindJSON }
 
 // Limits of a batch. The decoder rejects batches beyond them.
 const (
@@ -71,7 +71,7 @@ type Batch struct {
 
 	IDs        []ID
 	IDIsString []bool // nil if every id is a UUID
-	IDBytes    []byte // texts of the other ids
+	IDBytes    []byte // strings of the other ids
 
 	Names Codes // eventName
 	Users Codes // userId; may be absent
@@ -81,7 +81,7 @@ type Batch struct {
 
 	// Shapes records what else is needed to return an event exactly as it was sent: how its
 	// timestamp was written, and which optional members were null or empty. Only package event
-	// creates and reads these texts. Usually all rows share one.
+	// creates and reads these strings. Usually all rows share one.
 	Shapes  Codes
 	Sources Codes // source of the write key; absent without a key
 
@@ -95,8 +95,8 @@ type Codes struct {
 	Dict Strings
 }
 
-// At returns the text of a row. ok is false if it is absent. The bytes must not be modified.
-func (c *Codes) At(row int) (text []byte, ok bool) {
+// At returns the string of a row. ok is false if it is absent. The bytes must not be modified.
+func (c *Codes) At(row int) (str []byte, ok bool) {
 	code := c.Row[row]
 	if code == 0 {
 		return nil, false
@@ -148,27 +148,27 @@ func (c *Column) Text(i int) []byte {
 
 // Strings is a list of byte strings in one buffer.
 type Strings struct {
-	Off   []uint32 // one more than the number of texts, or empty
+	Off   []uint32 // one more than the number of strings, or empty
 	Bytes []byte
 }
 
-// Len returns the number of texts.
+// Len returns the number of strings.
 func (t *Strings) Len() int { return max(len(t.Off)-1, 0) }
 
-// At returns text i. The bytes must not be modified.
+// At returns string i. The bytes must not be modified.
 func (t *Strings) At(i int) []byte { return t.Bytes[t.Off[i]:t.Off[i+1]:t.Off[i+1]] }
 
-// Append adds a text and returns its index.
-func (t *Strings) Append(text []byte) int {
+// Append adds a string and returns its index.
+func (t *Strings) Append(str []byte) int {
 	if len(t.Off) == 0 {
 		t.Off = append(t.Off, 0)
 	}
-	t.Bytes = append(t.Bytes, text...)
+	t.Bytes = append(t.Bytes, str...)
 	t.Off = append(t.Off, uint32(len(t.Bytes)))
 	return len(t.Off) - 2
 }
 
-// Reset removes all texts and keeps the memory.
+// Reset removes all strings and keeps the memory.
 func (t *Strings) Reset() { t.Off, t.Bytes = t.Off[:0], t.Bytes[:0] }
 
 // IDString appends the eventId of a row, as it was sent, to dst.
@@ -201,16 +201,16 @@ func AppendUUID(dst []byte, id ID) []byte {
 }
 
 // ParseUUID parses the canonical text of a UUID: 36 bytes, lower case, any version. ok is false for
-// any other text.
-func ParseUUID(text []byte) (id ID, ok bool) {
-	if len(text) != 36 || text[8] != '-' || text[13] != '-' || text[18] != '-' || text[23] != '-' {
+// any other string.
+func ParseUUID(str []byte) (id ID, ok bool) {
+	if len(str) != 36 || str[8] != '-' || str[13] != '-' || str[18] != '-' || str[23] != '-' {
 		return ID{}, false
 	}
 	be := binary.BigEndian
-	w0, bad0 := hexWord(be.Uint64(text))
-	w1, bad1 := hexWord(uint64(be.Uint32(text[9:]))<<32 | uint64(be.Uint32(text[14:])))
-	w2, bad2 := hexWord(uint64(be.Uint32(text[19:]))<<32 | uint64(be.Uint32(text[24:])))
-	w3, bad3 := hexWord(be.Uint64(text[28:]))
+	w0, bad0 := hexWord(be.Uint64(str))
+	w1, bad1 := hexWord(uint64(be.Uint32(str[9:]))<<32 | uint64(be.Uint32(str[14:])))
+	w2, bad2 := hexWord(uint64(be.Uint32(str[19:]))<<32 | uint64(be.Uint32(str[24:])))
+	w3, bad3 := hexWord(be.Uint64(str[28:]))
 	return ID{Hi: w0<<32 | w1, Lo: w2<<32 | w3}, bad0|bad1|bad2|bad3 == 0
 }
 
@@ -218,11 +218,11 @@ func ParseUUID(text []byte) (id ID, ok bool) {
 // byte. bad is nonzero if one of them is invalid.
 func hexWord(x uint64) (v, bad uint64) {
 	const each = 0x0101010101010101
-	letter := x >> 6 & each                         // set for a to f, clear for 0 to 9
-	v = x&(each*0x0f) + letter*9                    // the value of each digit in its byte
-	bad = x&(each*0xf0) ^ (each*0x30 + letter*0x30) // '0' is 0x30, 'a' is 0x61
-	bad |= (v+each*6)>>4&each ^ letter              // letters must be 10 or more, digits less
-	bad |= v & (each * 0xf0)                        // and none above 15
+	deadLetter := x >> 6 & each                         // set for a to f, clear for 0 to 9
+	v = x&(each*0x0f) + deadLetter*9                    // the value of each digit in its byte
+	bad = x&(each*0xf0) ^ (each*0x30 + deadLetter*0x30) // '0' is 0x30, 'a' is 0x61
+	bad |= (v+each*6)>>4&each ^ deadLetter              // letters must be 10 or more, digits less
+	bad |= v & (each * 0xf0)                            // and none above 15
 	v = (v | v>>4) & 0x00ff00ff00ff00ff
 	v = (v | v>>8) & 0x0000ffff0000ffff
 	return (v | v>>16) & 0xffffffff, bad

@@ -15,7 +15,7 @@ type Builder struct {
 	bytes int // see Size
 
 	ids        []ID
-	idIsString []bool // as long as ids if there is a text id, otherwise empty
+	idIsString []bool // as long as ids if there is a string id, otherwise empty
 	idBytes    []byte
 	names      codesBuilder
 	users      codesBuilder
@@ -43,7 +43,7 @@ const (
 	maxKeptBytes   = 64 << 20
 
 	rowBytes   = 28 // estimated encoded bytes per row without values
-	valueBytes = 2  // estimated encoded bytes per value without its text or number
+	valueBytes = 2  // estimated encoded bytes per value without its string or number
 )
 
 func NewBuilder() *Builder {
@@ -100,8 +100,8 @@ func (b *Builder) AddRow(h *Head) int {
 	return row
 }
 
-func stringID(text []byte, off int) ID {
-	return ID{Hi: uint64(off)<<16 | uint64(len(text)), Lo: xxhash.Sum64(text)}
+func stringID(str []byte, off int) ID {
+	return ID{Hi: uint64(off)<<16 | uint64(len(str)), Lo: xxhash.Sum64(str)}
 }
 
 // SetTime changes the time of a row.
@@ -181,12 +181,12 @@ func (b *Builder) Rollback(rows int) {
 func (b *Builder) estimate() int {
 	size := rowBytes*b.n + len(b.idBytes)
 	for _, c := range b.codes() {
-		size += len(c.dict.texts.Bytes) + c.dict.texts.Len()
+		size += len(c.dict.strs.Bytes) + c.dict.strs.Len()
 	}
 	for _, c := range b.order {
 		if c.n > 0 {
 			size += len(c.path) + columnBytes + valueBytes*c.n + wideBytes*(len(c.nums)+len(c.ints)) +
-				len(c.dict.texts.Bytes) + len(c.texts.Bytes)
+				len(c.dict.strs.Bytes) + len(c.strs.Bytes)
 		}
 	}
 	return size

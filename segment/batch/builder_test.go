@@ -18,7 +18,7 @@ func TestABatchHasTheRowsThatWereAdded(t *testing.T) {
 		}
 		got := b.Batch(1e15)
 		require.Empty(t, broken(got))
-		require.Equal(t, texts(rows), rowsOf(got))
+		require.Equal(t, strs(rows), rowsOf(got))
 		b.Reset()
 		require.Zero(t, b.Rows())
 		require.Zero(t, b.Size())
@@ -45,7 +45,7 @@ func TestRollbackLeavesTheBatchAsIfTheRowsHadNeverBeen(t *testing.T) {
 		}
 		got := b.Batch(1e15)
 		require.Empty(t, broken(got))
-		require.Equal(t, append(texts(kept), texts(more)...), rowsOf(got))
+		require.Equal(t, append(strs(kept), strs(more)...), rowsOf(got))
 		for i := range got.Columns {
 			require.LessOrEqual(t, got.Columns[i].Dict.Len(), got.Columns[i].Len(got.N))
 		}
@@ -56,8 +56,8 @@ func TestRollbackLeavesTheBatchAsIfTheRowsHadNeverBeen(t *testing.T) {
 
 func TestAColumnOfUniqueTextsGoesWithoutDictionary(t *testing.T) {
 	b := NewBuilder()
-	add := func(row int, text string) {
-		m := modelRow{id: "x", name: "n", values: map[string]modelValue{"p": {kind: KindString, text: text}}}
+	add := func(row int, str string) {
+		m := modelRow{id: "x", name: "n", values: map[string]modelValue{"p": {kind: KindString, str: str}}}
 		m.addTo(b)
 	}
 	for row := range 1000 {

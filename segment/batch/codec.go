@@ -25,7 +25,7 @@ const (
 	rowsShared = 3 // same rows as an earlier column
 
 	stringsPlain = 0 // one text per value
-	stringsDict  = 1 // distinct texts, and a code per value
+	stringsDict  = 1 // distinct strings, and a code per value
 
 	numsRaw    = 0 // 8 bytes each
 	numsScaled = 1 // integers to be divided by a power of ten
@@ -63,7 +63,7 @@ func (b *Batch) AppendEncoded(dst []byte) []byte {
 	}
 	dst = e.dst
 
-	texts := len(dst)
+	strs := len(dst)
 	for i := range b.Columns {
 		dst = append(dst, b.Columns[i].Path...)
 	}
@@ -83,7 +83,7 @@ func (b *Batch) AppendEncoded(dst []byte) []byte {
 	le.PutUint32(h[8:], uint32(b.N))
 	le.PutUint32(h[12:], uint32(len(b.Columns)))
 	le.PutUint32(h[16:], uint32(paths))
-	le.PutUint32(h[20:], uint32(len(dst)-texts-paths))
+	le.PutUint32(h[20:], uint32(len(dst)-strs-paths))
 	le.PutUint32(h[24:], uint32(e.words))
 	le.PutUint32(h[28:], uint32(e.longs))
 	le.PutUint32(h[32:], uint32(e.bools))
@@ -150,7 +150,7 @@ func (e *encoder) uuids() {
 	e.dst = e.dst[:len(e.dst)+pos]
 }
 
-// lengths encodes the lengths of non-empty texts: minimum and bit width, then the differences.
+// lengths encodes the lengths of non-empty strings: minimum and bit width, then the differences.
 func (e *encoder) lengths(lens []uint32) {
 	if len(lens) == 0 {
 		return
@@ -168,8 +168,8 @@ func (e *encoder) lengths(lens []uint32) {
 	e.dst = encoding.AppendPacked32(e.dst, lens, lo, int(width))
 }
 
-// texts encodes the number and lengths of texts. Their bytes go to the text area.
-func (e *encoder) texts(t *Strings) {
+// strings encodes the number and lengths of strings. Their bytes go to the text area.
+func (e *encoder) strs(t *Strings) {
 	n := t.Len()
 	e.uvarint(n)
 	if n == 0 {
@@ -213,7 +213,7 @@ func (e *encoder) texts(t *Strings) {
 
 // codes encodes a code per row and the dictionary.
 func (e *encoder) codes(c *Codes) {
-	e.texts(&c.Dict)
+	e.strs(&c.Dict)
 	lo, hi := uint32(0), uint32(0)
 	if len(c.Row) > 0 {
 		lo = c.Row[0]
@@ -260,11 +260,11 @@ func (e *encoder) column(c *Column) {
 	case c.Kind.HasBytes():
 		if c.Codes == nil {
 			e.dst = append(e.dst, stringsPlain)
-			e.texts(&c.Dict)
+			e.strs(&c.Dict)
 			return
 		}
 		e.dst = append(e.dst, stringsDict)
-		e.texts(&c.Dict)
+		e.strs(&c.Dict)
 		width := uint(bits.Len32(uint32(c.Dict.Len() - 1)))
 		e.dst = encoding.AppendPacked32(e.dst, c.Codes, 0, int(width))
 		if width > 0 {

@@ -34,11 +34,11 @@ func TestDecodeReturnsWhatWasEncoded(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, broken(got))
 		require.Equal(t, int64(1.7e15), got.ReceivedAt)
-		require.Equal(t, texts(rows), rowsOf(got))
+		require.Equal(t, strs(rows), rowsOf(got))
 		require.Equal(t, data, got.AppendEncoded(nil), "the form is canonical")
 
 		clear(data)
-		require.Equal(t, texts(rows), rowsOf(got), "nothing is shared with the encoded bytes")
+		require.Equal(t, strs(rows), rowsOf(got), "nothing is shared with the encoded bytes")
 	}
 }
 
@@ -48,12 +48,12 @@ func TestAnEmptyBatchAndOneOfMaxRowsRoundTrip(t *testing.T) {
 		for i := range rows {
 			rows[i] = modelRow{id: fmt.Sprint("i", i), name: "n", time: int64(i)}
 			if i%3 == 0 {
-				rows[i].values = map[string]modelValue{"p": {kind: KindBool, bool: i%2 == 0}, "q": {kind: KindString, text: "v"}}
+				rows[i].values = map[string]modelValue{"p": {kind: KindBool, bool: i%2 == 0}, "q": {kind: KindString, str: "v"}}
 			}
 		}
 		got, err := Decode(build(rows).AppendEncoded(nil))
 		require.NoError(t, err)
-		require.Equal(t, texts(rows), rowsOf(got))
+		require.Equal(t, strs(rows), rowsOf(got))
 	}
 }
 
@@ -165,22 +165,22 @@ func TestGoldenBatch(t *testing.T) {
 			id: "0190a5c8-1f2e-7abc-8def-0123456789ab", name: "purchase", user: "u1", anon: "a1", shape: "T3Z", source: "web",
 			time: 1_777_777_777_123_000,
 			values: map[string]modelValue{
-				"properties.price": {kind: KindNumber, num: 12.5}, "properties.tags": {kind: KindJSON, text: `["a"]`},
-				"context.device": {kind: KindString, text: "mobile"},
+				"properties.price": {kind: KindNumber, num: 12.5}, "properties.tags": {kind: KindJSON, str: `["a"]`},
+				"context.device": {kind: KindString, str: "mobile"},
 			},
 		},
 		{
 			id: "order-17", name: "purchase", user: "u2", shape: "T3Z", source: "web", time: 1_777_777_778_000_000,
 			values: map[string]modelValue{
-				"properties.price": {kind: KindString, text: "free"}, "properties.first": {kind: KindBool, bool: true},
-				"context.device": {kind: KindString, text: "mobile"},
+				"properties.price": {kind: KindString, str: "free"}, "properties.first": {kind: KindBool, bool: true},
+				"context.device": {kind: KindString, str: "mobile"},
 			},
 		},
 		{
 			id: "0190a5c8-1f2e-7abc-8def-0123456789ac", name: "home", anon: "a1", shape: "-", time: 1_700_000_000_000_000,
 			values: map[string]modelValue{
-				"context.device": {kind: KindString, text: "desktop"}, "properties.ref": {kind: KindNull},
-				"properties.big": {kind: KindInt, int: 9007199254740993}, "properties.exact": {kind: KindNumText, text: "0.10000000000000000001"},
+				"context.device": {kind: KindString, str: "desktop"}, "properties.ref": {kind: KindNull},
+				"properties.big": {kind: KindInt, int: 9007199254740993}, "properties.exact": {kind: KindNumString, str: "0.10000000000000000001"},
 			},
 		},
 	}
@@ -195,7 +195,7 @@ func TestGoldenBatch(t *testing.T) {
 
 	got, err := Decode(undump(t, string(want)))
 	require.NoError(t, err)
-	require.Equal(t, texts(rows), rowsOf(got))
+	require.Equal(t, strs(rows), rowsOf(got))
 }
 
 // undump reads the bytes of a hex dump.

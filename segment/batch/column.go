@@ -16,14 +16,14 @@ type ColumnBuilder struct {
 	sparse bool     // whether some row has no value; rows then lists the rows with one
 	rows   []uint32 // only when sparse
 
-	// A text column starts with a dictionary. If too few texts repeat, it is converted to plain
-	// texts, and the next batches start without a dictionary. After plainBatches batches it is
+	// A text column starts with a dictionary. If too few strings repeat, it is converted to plain
+	// strings, and the next batches start without a dictionary. After plainBatches batches it is
 	// tried again.
 	plain     bool
 	plainLeft int
 	dict      dictionary
 	codes     []uint32
-	texts     Strings // when plain: value i
+	strs      Strings // when plain: value i
 
 	nums  []float64
 	ints  []int64
@@ -31,7 +31,7 @@ type ColumnBuilder struct {
 }
 
 const (
-	// The dictionary is judged after this many texts: it is dropped if three in four were new.
+	// The dictionary is judged after this many strings: it is dropped if three in four were new.
 	judgeDictStrings = 192
 	plainBatches     = 64
 	// Estimated encoded bytes of a column without its path and values.
@@ -74,27 +74,27 @@ func (c *ColumnBuilder) makeSparse() {
 }
 
 // Text adds a value of a kind with text. It copies the bytes.
-func (c *ColumnBuilder) Text(row int, text []byte) {
+func (c *ColumnBuilder) Text(row int, str []byte) {
 	c.place(row)
 	if c.plain {
-		c.texts.Append(text)
-		c.owner.bytes += len(text)
+		c.strs.Append(str)
+		c.owner.bytes += len(str)
 		return
 	}
-	code, isNew := c.dict.code(text, uint32(row))
+	code, isNew := c.dict.code(str, uint32(row))
 	c.codes = append(c.codes, code)
 	if isNew {
-		c.owner.bytes += len(text)
+		c.owner.bytes += len(str)
 		if n := len(c.dict.hashes); n >= judgeDictStrings && n*4 > c.n*3 {
 			c.writeOut()
 		}
 	}
 }
 
-// writeOut converts the values to plain texts.
+// writeOut converts the values to plain strings.
 func (c *ColumnBuilder) writeOut() {
 	for _, code := range c.codes {
-		c.texts.Append(c.dict.texts.At(int(code)))
+		c.strs.Append(c.dict.strs.At(int(code)))
 	}
 	c.codes = c.codes[:0]
 	c.dict.reset()
@@ -137,7 +137,7 @@ func (c *ColumnBuilder) truncate(rows int) {
 	c.n = n
 	switch {
 	case c.kind.HasBytes() && c.plain:
-		c.texts.truncate(n)
+		c.strs.truncate(n)
 	case c.kind.HasBytes():
 		c.codes = c.codes[:n]
 		c.dict.truncate(uint32(rows))
@@ -158,7 +158,7 @@ func (c *ColumnBuilder) reset() {
 	c.sparse = false
 	c.rows = c.rows[:0]
 	if c.plain {
-		c.texts.Reset()
+		c.strs.Reset()
 		c.plainLeft--
 		c.plain = c.plainLeft > 0
 	} else {
@@ -181,9 +181,9 @@ func (c *ColumnBuilder) column(n int) Column {
 	}
 	switch {
 	case c.kind.HasBytes() && c.plain:
-		col.Dict = c.texts
+		col.Dict = c.strs
 	case c.kind.HasBytes():
-		col.Codes, col.Dict = c.codes, c.dict.texts
+		col.Codes, col.Dict = c.codes, c.dict.strs
 	case c.kind == KindNumber:
 		col.Nums = c.nums
 	case c.kind == KindInt:
@@ -196,10 +196,10 @@ func (c *ColumnBuilder) column(n int) Column {
 
 // retained estimates the memory that the column keeps over Reset.
 func (c *ColumnBuilder) retained() int {
-	words := cap(c.rows) + cap(c.codes) + cap(c.dict.first) + cap(c.dict.hashes) + cap(c.dict.texts.Off) +
-		cap(c.texts.Off)
-	return 4*words + 8*(cap(c.dict.slots)+cap(c.nums)+cap(c.ints)) + cap(c.bools) + cap(c.dict.texts.Bytes) +
-		cap(c.texts.Bytes)
+	words := cap(c.rows) + cap(c.codes) + cap(c.dict.first) + cap(c.dict.hashes) + cap(c.dict.strs.Off) +
+		cap(c.strs.Off)
+	return 4*words + 8*(cap(c.dict.slots)+cap(c.nums)+cap(c.ints)) + cap(c.bools) + cap(c.dict.strs.Bytes) +
+		cap(c.strs.Bytes)
 }
 
 func compareColumns(a, b *ColumnBuilder) int {

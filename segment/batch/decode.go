@@ -56,7 +56,7 @@ type decoder struct {
 
 	b     *Batch
 	paths string
-	texts []byte // remaining text area, a copy
+	strs  []byte // remaining text area, a copy
 
 	// Memory for the batch's slices, in the sizes that the header states.
 	words []uint32
@@ -70,19 +70,19 @@ type decoder struct {
 func (d *decoder) header() error {
 	le, h := binary.LittleEndian, d.data
 	n, columns := int(le.Uint32(h[8:])), int(le.Uint32(h[12:]))
-	paths, texts := int(le.Uint32(h[16:])), int(le.Uint32(h[20:]))
+	paths, strs := int(le.Uint32(h[16:])), int(le.Uint32(h[20:]))
 	words := int(le.Uint32(h[24:]))
 	longs := int(le.Uint32(h[28:]))
 	bools := int(le.Uint32(h[32:]))
 	received := int64(le.Uint64(h[40:]))
-	d.end = len(h) - paths - texts
+	d.end = len(h) - paths - strs
 	switch {
 	case h[5]|h[6]|h[7]|h[36]|h[37]|h[38]|h[39] != 0:
 		return fmt.Errorf("%w: reserved bytes are set", ErrCorrupt)
 	case n > MaxRows || columns > MaxColumns:
 		return fmt.Errorf("%w: %d rows (limit %d), %d columns (limit %d)", ErrCorrupt, n, MaxRows, columns, MaxColumns)
 	case d.end < headerBytes:
-		return fmt.Errorf("%w: a text area of %d bytes in %d bytes", ErrCorrupt, paths+texts, len(h))
+		return fmt.Errorf("%w: a text area of %d bytes in %d bytes", ErrCorrupt, paths+strs, len(h))
 	case 16*n+4*words+8*longs+bools+columns*int(unsafe.Sizeof(Column{})) > maxExpansion*len(h):
 		return fmt.Errorf("%w: %d bytes cannot hold the stated number of values", ErrCorrupt, len(h))
 	case received%1000 != 0 || received < MinTime || received >= MaxTime:
@@ -90,7 +90,7 @@ func (d *decoder) header() error {
 	}
 	d.b = &Batch{N: n, ReceivedAt: received, IDs: make([]ID, n), Columns: make([]Column, columns)}
 	d.paths = string(h[d.end : d.end+paths])
-	d.texts = slices.Clone(h[d.end+paths:])
+	d.strs = slices.Clone(h[d.end+paths:])
 	d.words = make([]uint32, words)
 	d.longs = make([]int64, longs)
 	d.bools = make([]bool, bools)
@@ -117,7 +117,7 @@ func (d *decoder) body() {
 		}
 	}
 	d.onePerPath()
-	if d.bad == "" && (d.at != d.end || len(d.paths) != 0 || len(d.texts) != 0 || len(d.words)+len(d.longs)+
+	if d.bad == "" && (d.at != d.end || len(d.paths) != 0 || len(d.strs) != 0 || len(d.words)+len(d.longs)+
 		len(d.bools) != 0) {
 		d.fail("unexpected bytes or values at the end")
 	}
@@ -206,12 +206,12 @@ func (d *decoder) takeBools(n int) []bool {
 }
 
 func (d *decoder) takeString(n int) []byte {
-	if d.bad != "" || n > len(d.texts) {
+	if d.bad != "" || n > len(d.strs) {
 		d.fail("the text area is truncated")
 		return nil
 	}
-	out := d.texts[:n:n]
-	d.texts = d.texts[n:]
+	out := d.strs[:n:n]
+	d.strs = d.strs[n:]
 	return out
 }
 
@@ -292,18 +292,18 @@ func (d *decoder) stringIDs(src []byte, n int) {
 			src = src[16:]
 			continue
 		}
-		text := b.IDBytes[off : off+int(lens[next])]
-		if _, isUUID := ParseUUID(text); isUUID {
+		str := b.IDBytes[off : off+int(lens[next])]
+		if _, isUUID := ParseUUID(str); isUUID {
 			d.fail("a UUID is stored as text") // it would not equal the same id elsewhere
 			return
 		}
-		b.IDs[i] = stringID(text, off)
-		off += len(text)
+		b.IDs[i] = stringID(str, off)
+		off += len(str)
 		next++
 	}
 }
 
-// readStrings reads a list of up to limit texts.
+// readStrings reads a list of up to limit strings.
 func (d *decoder) readStrings(limit int) Strings {
 	n := d.uvarint(limit)
 	if n == 0 {

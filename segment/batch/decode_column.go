@@ -22,7 +22,7 @@ func (d *decoder) column(c *Column) {
 		return
 	}
 	switch c.Kind {
-	case KindString, KindNumText, KindJSON:
+	case KindString, KindNumString, KindJSON:
 		d.stringColumn(c, values)
 	case KindNumber:
 		d.numbers(c, values)

@@ -6,13 +6,13 @@ import (
 	"math/rand/v2"
 )
 
-// dictionary numbers distinct texts in the order of first appearance. Codes therefore depend only
-// on the texts, not on the hash.
+// dictionary numbers distinct strings in the order of first appearance. Codes therefore depend only
+// on the strings, not on the hash.
 //
 // The table uses open addressing with linear probing. Entries are removed only in reverse order of
 // insertion, so clearing the slot is enough.
 type dictionary struct {
-	texts  Strings
+	strs   Strings
 	first  []uint32 // by code: the row of the first appearance
 	hashes []uint32 // by code
 	slots  []uint64 // hash<<32 | code+1; 0 is free; the length is a power of two
@@ -26,38 +26,38 @@ const (
 	shrinkSlots = 1 << 10
 )
 
-// newSeed returns a random seed, so that clients cannot choose colliding texts.
+// newSeed returns a random seed, so that clients cannot choose colliding strings.
 func newSeed() [2]uint64 { return [2]uint64{rand.Uint64() | 1, rand.Uint64() | 1} }
 
-// hashString mixes 16 bytes at a time with a 128-bit product and a secret seed. Most texts have at
+// hashString mixes 16 bytes at a time with a 128-bit product and a secret seed. Most strings have at
 // most 16 bytes; that case is small enough to be inlined.
-func hashString(text []byte, seed *[2]uint64) uint32 {
-	n := len(text)
+func hashString(str []byte, seed *[2]uint64) uint32 {
+	n := len(str)
 	if n < 8 || n > 16 {
-		return hashOther(text, seed)
+		return hashOther(str, seed)
 	}
-	hi, lo := bits.Mul64(seed[0]^binary.LittleEndian.Uint64(text),
-		seed[1]^uint64(n)^binary.LittleEndian.Uint64(text[n-8:]))
+	hi, lo := bits.Mul64(seed[0]^binary.LittleEndian.Uint64(str),
+		seed[1]^uint64(n)^binary.LittleEndian.Uint64(str[n-8:]))
 	lo ^= hi
 	return uint32(lo ^ lo>>32)
 }
 
-func hashOther(text []byte, seed *[2]uint64) uint32 {
-	a, b := seed[0], seed[1]^uint64(len(text))
-	for len(text) > 16 {
-		hi, lo := bits.Mul64(binary.LittleEndian.Uint64(text)^a, binary.LittleEndian.Uint64(text[8:])^b)
+func hashOther(str []byte, seed *[2]uint64) uint32 {
+	a, b := seed[0], seed[1]^uint64(len(str))
+	for len(str) > 16 {
+		hi, lo := bits.Mul64(binary.LittleEndian.Uint64(str)^a, binary.LittleEndian.Uint64(str[8:])^b)
 		a, b = a+hi, b^lo
-		text = text[16:]
+		str = str[16:]
 	}
-	switch n := len(text); {
+	switch n := len(str); {
 	case n >= 8:
-		a ^= binary.LittleEndian.Uint64(text)
-		b ^= binary.LittleEndian.Uint64(text[n-8:])
+		a ^= binary.LittleEndian.Uint64(str)
+		b ^= binary.LittleEndian.Uint64(str[n-8:])
 	case n >= 4:
-		a ^= uint64(binary.LittleEndian.Uint32(text))
-		b ^= uint64(binary.LittleEndian.Uint32(text[n-4:]))
+		a ^= uint64(binary.LittleEndian.Uint32(str))
+		b ^= uint64(binary.LittleEndian.Uint32(str[n-4:]))
 	case n > 0:
-		a ^= uint64(text[0]) | uint64(text[n>>1])<<8 | uint64(text[n-1])<<16
+		a ^= uint64(str[0]) | uint64(str[n>>1])<<8 | uint64(str[n-1])<<16
 	}
 	hi, lo := bits.Mul64(a, b)
 	lo ^= hi
@@ -65,11 +65,11 @@ func hashOther(text []byte, seed *[2]uint64) uint32 {
 }
 
 // code returns the code of text, and whether this row is its first appearance.
-func (d *dictionary) code(text []byte, row uint32) (code uint32, isNew bool) {
+func (d *dictionary) code(str []byte, row uint32) (code uint32, isNew bool) {
 	if len(d.slots) == 0 {
 		d.slots = make([]uint64, minSlots)
 	}
-	h := hashString(text, &d.seed)
+	h := hashString(str, &d.seed)
 	mask := uint32(len(d.slots) - 1)
 	i := h & mask
 	for {
@@ -79,13 +79,13 @@ func (d *dictionary) code(text []byte, row uint32) (code uint32, isNew bool) {
 		}
 		if uint32(slot>>32) == h {
 			c := uint32(slot) - 1
-			if string(d.texts.Bytes[d.texts.Off[c]:d.texts.Off[c+1]]) == string(text) {
+			if string(d.strs.Bytes[d.strs.Off[c]:d.strs.Off[c+1]]) == string(str) {
 				return c, false
 			}
 		}
 		i = (i + 1) & mask
 	}
-	code = uint32(d.texts.Append(text))
+	code = uint32(d.strs.Append(str))
 	d.first = append(d.first, row)
 	d.hashes = append(d.hashes, h)
 	d.slots[i] = uint64(h)<<32 | uint64(code+1)
@@ -113,7 +113,7 @@ func (d *dictionary) grow() {
 	}
 }
 
-// truncate removes the texts that first appeared in row or later.
+// truncate removes the strings that first appeared in row or later.
 func (d *dictionary) truncate(row uint32) {
 	n := len(d.first)
 	mask := uint32(len(d.slots) - 1)
@@ -126,7 +126,7 @@ func (d *dictionary) truncate(row uint32) {
 		d.slots[i] = 0
 	}
 	d.first, d.hashes = d.first[:n], d.hashes[:n]
-	d.texts.truncate(n)
+	d.strs.truncate(n)
 }
 
 func (d *dictionary) reset() {
@@ -137,10 +137,10 @@ func (d *dictionary) reset() {
 		clear(d.slots)
 	}
 	d.first, d.hashes = d.first[:0], d.hashes[:0]
-	d.texts.Reset()
+	d.strs.Reset()
 }
 
-// truncate keeps the first n texts.
+// truncate keeps the first n strings.
 func (t *Strings) truncate(n int) {
 	if n >= t.Len() {
 		return
@@ -157,22 +157,22 @@ type codesBuilder struct {
 	code uint32 // its code plus one
 }
 
-// add appends the text of a row; empty means absent. It returns the growth of the dictionary in
+// add appends the string of a row; empty means absent. It returns the growth of the dictionary in
 // bytes.
-func (c *codesBuilder) add(text []byte, row uint32) int {
-	if len(text) == 0 {
+func (c *codesBuilder) add(str []byte, row uint32) int {
+	if len(str) == 0 {
 		c.rows = append(c.rows, 0)
 		return 0
 	}
-	if string(text) == string(c.last) {
+	if string(str) == string(c.last) {
 		c.rows = append(c.rows, c.code)
 		return 0
 	}
-	code, isNew := c.dict.code(text, row)
-	c.last, c.code = c.dict.texts.At(int(code)), code+1
+	code, isNew := c.dict.code(str, row)
+	c.last, c.code = c.dict.strs.At(int(code)), code+1
 	c.rows = append(c.rows, code+1)
 	if isNew {
-		return len(text) + 1
+		return len(str) + 1
 	}
 	return 0
 }
@@ -188,4 +188,4 @@ func (c *codesBuilder) reset() {
 	c.dict.reset()
 }
 
-func (c *codesBuilder) codes() Codes { return Codes{Row: c.rows, Dict: c.dict.texts} }
+func (c *codesBuilder) codes() Codes { return Codes{Row: c.rows, Dict: c.dict.strs} }

@@ -20,7 +20,7 @@ type modelRow struct {
 
 type modelValue struct {
 	kind Kind
-	text string
+	str  string
 	num  float64
 	int  int64
 	bool bool
@@ -37,7 +37,7 @@ func (v modelValue) String() string {
 	case KindNull:
 		return "null"
 	}
-	return fmt.Sprintf("%s %q", v.kind, v.text)
+	return fmt.Sprintf("%s %q", v.kind, v.str)
 }
 
 func (m *modelRow) String() string {
@@ -71,7 +71,7 @@ func (m *modelRow) addTo(b *Builder) {
 		case KindNull:
 			c.Null(row)
 		default:
-			c.Text(row, []byte(v.text))
+			c.Text(row, []byte(v.str))
 		}
 	}
 }
@@ -80,10 +80,10 @@ func (m *modelRow) addTo(b *Builder) {
 func rowsOf(b *Batch) []string {
 	rows := make([]modelRow, b.N)
 	for i := range rows {
-		text := func(c *Codes) string { t, _ := c.At(i); return string(t) }
+		str := func(c *Codes) string { t, _ := c.At(i); return string(t) }
 		rows[i] = modelRow{
 			id: string(b.IDString(nil, i)), time: b.Times[i], values: map[string]modelValue{},
-			name: text(&b.Names), user: text(&b.Users), anon: text(&b.Anons), shape: text(&b.Shapes), source: text(&b.Sources),
+			name: str(&b.Names), user: str(&b.Users), anon: str(&b.Anons), shape: str(&b.Shapes), source: str(&b.Sources),
 		}
 	}
 	for i := range b.Columns {
@@ -99,7 +99,7 @@ func rowsOf(b *Batch) []string {
 				v.bool = c.Bools[j]
 			case KindNull:
 			default:
-				v.text = string(c.Text(j))
+				v.str = string(c.Text(j))
 			}
 			rows[c.Row(j)].values[c.Path] = v
 		}
@@ -111,7 +111,7 @@ func rowsOf(b *Batch) []string {
 	return out
 }
 
-func texts(rows []modelRow) []string {
+func strs(rows []modelRow) []string {
 	out := make([]string, len(rows))
 	for i := range rows {
 		out[i] = rows[i].String()
@@ -141,10 +141,10 @@ func broken(b *Batch) string {
 		return "ids or times"
 	}
 	for i := range b.IDs {
-		text := b.IDString(nil, i)
-		if _, isUUID := ParseUUID(text); isUUID != (b.IDIsString == nil || !b.IDIsString[i]) {
+		str := b.IDString(nil, i)
+		if _, isUUID := ParseUUID(str); isUUID != (b.IDIsString == nil || !b.IDIsString[i]) {
 			return "id form"
-		} else if !isUUID && (b.IDs[i].Lo != xxhash.Sum64(text) || len(text) == 0) {
+		} else if !isUUID && (b.IDs[i].Lo != xxhash.Sum64(str) || len(str) == 0) {
 			return "id text"
 		}
 		if b.Times[i] < MinTime || b.Times[i] >= MaxTime {
@@ -185,7 +185,7 @@ func brokenColumn(b *Batch, c *Column, taken map[string]bool) string {
 	}
 	want := map[Kind][4]int{
 		KindNumber: {0, n, 0, 0}, KindInt: {0, 0, n, 0}, KindBool: {0, 0, 0, n}, KindNull: {},
-		KindString: {1}, KindNumText: {1}, KindJSON: {1},
+		KindString: {1}, KindNumString: {1}, KindJSON: {1},
 	}
 	w, known := want[c.Kind]
 	if !known || len(c.Nums) != w[1] || len(c.Ints) != w[2] || len(c.Bools) != w[3] || (c.Dict.Len() > 0) != (w[0] == 1) {
@@ -208,7 +208,7 @@ func brokenColumn(b *Batch, c *Column, taken map[string]bool) string {
 }
 
 // randomRows makes rows of several shapes: dense and sparse columns, paths of
-// two kinds, few and many distinct texts, all ways to store numbers.
+// two kinds, few and many distinct strings, all ways to store numbers.
 func randomRows(r *rand.Rand, n int) []modelRow {
 	rows := make([]modelRow, n)
 	stringIDs := r.Intn(3) // none, some, all
@@ -239,9 +239,9 @@ func randomRows(r *rand.Rand, n int) []modelRow {
 
 func randomValues(r *rand.Rand, row int) map[string]modelValue {
 	v := map[string]modelValue{
-		"always":  {kind: KindString, text: "same"},
-		"country": {kind: KindString, text: fmt.Sprint("c", r.Intn(6))},
-		"unique":  {kind: KindString, text: fmt.Sprint("u", row, r.Int())},
+		"always":  {kind: KindString, str: "same"},
+		"country": {kind: KindString, str: fmt.Sprint("c", r.Intn(6))},
+		"unique":  {kind: KindString, str: fmt.Sprint("u", row, r.Int())},
 		"price":   {kind: KindNumber, num: float64(r.Intn(100000)) / 100},
 		"float":   {kind: KindNumber, num: r.NormFloat64() * math.Pow(10, float64(r.Intn(30)))},
 		"count":   {kind: KindNumber, num: float64(r.Intn(5))},
@@ -251,11 +251,11 @@ func randomValues(r *rand.Rand, row int) map[string]modelValue {
 		"empty":   {kind: KindString},
 	}
 	mixed := []modelValue{
-		{kind: KindString, text: "x"},
+		{kind: KindString, str: "x"},
 		{kind: KindNumber, num: 2},
 		{kind: KindNull},
-		{kind: KindJSON, text: "[1]"},
-		{kind: KindNumText, text: "1e-400"},
+		{kind: KindJSON, str: "[1]"},
+		{kind: KindNumString, str: "1e-400"},
 		{kind: KindBool, bool: true},
 	}
 	v["mixed"] = mixed[r.Intn(len(mixed))]
@@ -265,7 +265,7 @@ func randomValues(r *rand.Rand, row int) map[string]modelValue {
 		}
 	}
 	if _, ok := v["price"]; ok { // two columns with the same rows
-		v["currency"] = modelValue{kind: KindString, text: "EUR"}
+		v["currency"] = modelValue{kind: KindString, str: "EUR"}
 	}
 	return v
 }

@@ -23,17 +23,17 @@ func TestParseUUIDRefusesEveryOtherByte(t *testing.T) {
 	good := AppendUUID(nil, ID{0x0123456789abcdef, 0xfedcba9876543210})
 	for i := range good {
 		for c := range 256 {
-			text := bytes.Clone(good)
-			text[i] = byte(c)
+			str := bytes.Clone(good)
+			str[i] = byte(c)
 			isDigit := c >= '0' && c <= '9' || c >= 'a' && c <= 'f'
 			want := isDigit
 			if i == 8 || i == 13 || i == 18 || i == 23 {
 				want = c == '-'
 			}
-			id, ok := ParseUUID(text)
-			require.Equal(t, want, ok, "%q", text)
+			id, ok := ParseUUID(str)
+			require.Equal(t, want, ok, "%q", str)
 			if ok {
-				require.Equal(t, string(text), string(AppendUUID(nil, id)))
+				require.Equal(t, string(str), string(AppendUUID(nil, id)))
 			}
 		}
 	}

@@ -125,22 +125,22 @@ func TestFloatsComeBackBitForBit(t *testing.T) {
 
 func TestTextsComeBackCompressedOrNot(t *testing.T) {
 	c := NewCompressor()
-	for _, texts := range [][]string{{}, {""}, {"a", "", "bc"}, manyTexts(3000)} {
+	for _, strs := range [][]string{{}, {""}, {"a", "", "bc"}, manyStrings(3000)} {
 		var lengths []uint32
 		var bytes []byte
-		for _, s := range texts {
+		for _, s := range strs {
 			lengths = append(lengths, uint32(len(s)))
 			bytes = append(bytes, s...)
 		}
-		off, got, err := c.ReadStrings(NewLane(c.AppendStrings(nil, lengths, bytes)), len(texts))
+		off, got, err := c.ReadStrings(NewLane(c.AppendStrings(nil, lengths, bytes)), len(strs))
 		require.NoError(t, err)
-		for i, s := range texts {
+		for i, s := range strs {
 			require.Equal(t, s, string(got[off[i]:off[i+1]]))
 		}
 	}
 }
 
-func manyTexts(n int) (out []string) {
+func manyStrings(n int) (out []string) {
 	for i := range n {
 		out = append(out, "/products/category-"+string(rune('a'+i%7))+"/item")
 	}

@@ -1,4 +1,4 @@
-// Package encoding encodes integers, floats and texts: the innermost layer of a segment. An encoded
+// Package encoding encodes integers, floats and strings: the innermost layer of a segment. An encoded
 // sequence is called a lane. It starts with a byte that names its encoding; the writer chooses the
 // smallest one. Decoders return ErrCorrupt for invalid input and never panic.
 package encoding

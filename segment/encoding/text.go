@@ -7,7 +7,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Encoding of a text lane of n byte strings:
+// Encoding of a string lane of n byte strings:
 //
 //	| integer lane of n lengths | kind u8 | uvarint stored bytes | bytes, zstd when kind is stringZstd |
 const (
@@ -15,13 +15,13 @@ const (
 	stringZstd = 1
 )
 
-// minCompress is the minimum size for compression. Smaller texts do not save the frame header.
+// minCompress is the minimum size for compression. Smaller strings do not save the frame header.
 const minCompress = 128
 
-// maxStrings is the maximum size of a text lane in bytes, before and after decompression.
+// maxStrings is the maximum size of a string lane in bytes, before and after decompression.
 const maxStrings = 1 << 30
 
-// windowBytes is how far back the compressor looks. It holds twice as much, and the texts of a block are seldom longer.
+// windowBytes is how far back the compressor looks. It holds twice as much, and the strings of a block are seldom longer.
 const windowBytes = 1 << 20
 
 // Compressor compresses and decompresses. Only one goroutine at a time may compress; decompression
@@ -46,7 +46,7 @@ func NewCompressor() *Compressor {
 	return &Compressor{enc: enc, dec: dec}
 }
 
-// AppendStrings appends texts given by their lengths and concatenated bytes.
+// AppendStrings appends strings given by their lengths and concatenated bytes.
 func (c *Compressor) AppendStrings(dst []byte, lengths []uint32, bytes []byte) []byte {
 	dst = AppendLane(dst, lengths, true)
 	return c.AppendBlob(dst, bytes)
@@ -68,7 +68,7 @@ func (c *Compressor) AppendBlob(dst, bytes []byte) []byte {
 	return append(dst, bytes...)
 }
 
-// ReadStrings reads n texts. offsets has n+1 elements. The bytes may share memory with the input.
+// ReadStrings reads n strings. offsets has n+1 elements. The bytes may share memory with the input.
 func (c *Compressor) ReadStrings(l *Lane, n int) (offsets []uint32, bytes []byte, err error) {
 	offsets = make([]uint32, n+1)
 	if err := ReadInts(l, offsets[1:]); err != nil {

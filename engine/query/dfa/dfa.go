@@ -1,4 +1,4 @@
-// Package dfa speeds up conditions with regular expressions, which a query may test on millions of texts.
+// Package dfa speeds up conditions with regular expressions, which a query may test on millions of strings.
 //
 // Package regexp follows all possible matches at once, and has no deterministic automaton. This package builds one for
 // ASCII by subset construction (Rabin and Scott, 1959), which takes one table lookup per byte. Everything else is left to
@@ -91,7 +91,7 @@ func build(expression string) *automaton {
 		a.next = append(a.next, next)
 		a.atEnd = append(a.atEnd, b.end(b.sets[s]))
 	}
-	a.atEnd[start] = undecided // an empty text begins where it ends
+	a.atEnd[start] = undecided // an empty string begins where it ends
 	return a
 }
 
@@ -180,7 +180,7 @@ func (b *builder) step(from threads, c byte) state {
 	return s
 }
 
-// end returns the result at the end of a text that is not empty.
+// end returns the result at the end of a string that is not empty.
 func (b *builder) end(from threads) state {
 	var to threads
 	for pc := range b.program.Inst {

@@ -129,7 +129,7 @@ func (f *Feature) readsNumbers(view *engine.View) (bool, error) {
 			}
 			for _, c := range columns {
 				switch c.Kind() {
-				case batch.KindNumber, batch.KindInt, batch.KindNumText:
+				case batch.KindNumber, batch.KindInt, batch.KindNumString:
 					numbers = true
 				case batch.KindNull:
 				default:

@@ -65,7 +65,7 @@ type keptRange struct {
 type keptPeriods struct {
 	first   int // position among all periods
 	buckets *source.Periods
-	text    string
+	str     string
 }
 
 // keptRanges returns the ranges with their keys.
@@ -84,13 +84,13 @@ func keptRanges(x *source.Source, m Measurement, ranges []RowRange) []keptRange 
 		p := periods[touched]
 		if p == nil {
 			p = &keptPeriods{first: touched.first, buckets: source.NewPeriods(m.Periods.Starts[touched.first : touched.last+2])}
-			p.text = fmt.Sprint(p.buckets.Starts)
+			p.str = fmt.Sprint(p.buckets.Starts)
 			if s.clipped {
-				p.text += fmt.Sprint(m.Times)
+				p.str += fmt.Sprint(m.Times)
 			}
 			periods[touched] = p
 		}
-		key := source.RowsKey{Section: weak.Make(s.S), From: s.From, To: s.To, Measure: measure, Periods: p.text}
+		key := source.RowsKey{Section: weak.Make(s.S), From: s.From, To: s.To, Measure: measure, Periods: p.str}
 		out[i] = keptRange{RowRange: s, keptPeriods: p, key: key}
 	}
 	return out

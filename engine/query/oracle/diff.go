@@ -88,7 +88,7 @@ func diff(at string, want, got any) string {
 	return ""
 }
 
-// sameMoment reports whether two texts are one time with one offset, written with
+// sameMoment reports whether two strings are one time with one offset, written with
 // more or fewer zeros behind the seconds.
 func sameMoment(a, b any) bool {
 	x, ok := a.(string)

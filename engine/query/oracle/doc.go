@@ -11,7 +11,7 @@
 //	null              an explicit null exists and equals null; everywhere else (by, top, distinct, holding, per, touch) it is missing
 //	object, array     an object with members exists, but has no value of its own, its members have; arrays and empty objects are
 //	                  values that group by their JSON; a condition holds for an array if it holds for a scalar element
-//	types             a text that is JSON of a number or boolean compares as that with numbers and booleans; < and > order texts
+//	types             a string that is JSON of a number or boolean compares as that with numbers and booleans; < and > order strings
 //	                  by time if both are times, else as versions if the literal is one, else with runs of digits as whole numbers; else types compare with nothing
 //	user "x"          the person of userId x, else the person that anonymousId x belongs to
 //	user.x            of each member of the traits the value of the latest call of the person's ids, by time, then the log: members
@@ -20,7 +20,7 @@
 //	same spelling     a userId and an anonymousId of one spelling are two persons of one name
 //	order of events   time, then the log. The answer to `events`: time, then eventId. Events of the very same microsecond of
 //	                  persons who were merged only after both were stored have no promised order
-//	order of groups   size (largest first), then key: missing, booleans, numbers, times, texts by bytes, other JSON
+//	order of groups   size (largest first), then key: missing, booleans, numbers, times, strings by bytes, other JSON
 //	size of a group   trend: events of all series (of a ratio: of both sides); funnel: units that reached step 1;
 //	                  retention: persons summed over cohorts; sessions: sessions; attribution: conversions
 //	other             key null per field; sums up the events of the groups that are left out, so persons count once

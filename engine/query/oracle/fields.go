@@ -312,7 +312,7 @@ func (r *run) partOfTime(f parser.Func, v value, e *Event) value {
 	return numberOf(days.String())
 }
 
-// instant is the time that a value stands for: seconds from 1973 on, milliseconds, or a text.
+// instant is the time that a value stands for: seconds from 1973 on, milliseconds, or a string.
 func (r *run) instant(v value) (micros int64, ok bool) {
 	if v.kind == moment {
 		return v.time, true

@@ -89,7 +89,7 @@ func shortest(f float64) *big.Rat {
 // present reports whether breakdowns and aggregations see the value.
 func (v value) present() bool { return v.kind > null }
 
-// identity returns a text that only equal values share. Missing and null are equal.
+// identity returns a string that only equal values share. Missing and null are equal.
 func (v value) identity() string {
 	switch v.kind {
 	case boolean:

@@ -197,7 +197,7 @@ func literalValue(l *parser.Literal) value {
 	return value{kind: text, text: l.Text}
 }
 
-// scalar is what a text is written like: a number, a boolean, or a text.
+// scalar is what a string is written like: a number, a boolean, or a string.
 func scalar(v value) value {
 	if v.kind != text {
 		return v
@@ -213,7 +213,7 @@ func scalar(v value) value {
 
 var parts = regexp.MustCompile(`[0-9]+|[^0-9]`)
 
-// natural compares texts part by part, and numbers in them by value.
+// natural compares strings part by part, and numbers in them by value.
 func natural(a, b string) int {
 	x, y := parts.FindAllString(a, -1), parts.FindAllString(b, -1)
 	for i := range min(len(x), len(y)) {

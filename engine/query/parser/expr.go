@@ -191,10 +191,10 @@ func (o MatchOp) String() string { return matchNames[o] }
 
 // Match tests text, or the texts in an array. It is false for other values.
 type Match struct {
-	Field  Field
-	Op     MatchOp
-	Text   string // for Matches the expression's source, RE2 syntax, unanchored
-	TextAt Pos    // of Text
+	Field    Field
+	Op       MatchOp
+	Text     string // for Matches the expression's source, RE2 syntax, unanchored
+	StringAt Pos    // of Text
 	// IgnoreCase treats upper and lower case alike, in all languages.
 	IgnoreCase bool
 	// Regexp is the whole test, of Matches and with IgnoreCase; otherwise nil.
@@ -251,14 +251,14 @@ var litNames = [...]string{
 }
 
 // NumForm says which member holds a number exactly. The forms are the kinds
-// that the columns of a batch tell apart (batch.KindNumber, KindInt, KindNumText).
+// that the columns of a batch tell apart (batch.KindNumber, KindInt, KindNumString).
 type NumForm uint8
 
 // The forms of numbers.
 const (
-	NumFloat NumForm = iota // Num: the float64 whose shortest decimal form is the number
-	NumInt                  // Int: an integer within int64 that a float64 does not hold
-	NumText                 // Text only; Num is the nearest float64
+	NumFloat  NumForm = iota // Num: the float64 whose shortest decimal form is the number
+	NumInt                   // Int: an integer within int64 that a float64 does not hold
+	NumString                // Text only; Num is the nearest float64
 )
 
 // Literal is a value in a query.

@@ -229,7 +229,7 @@ func (p *parser) match(f Field, op MatchOp) Expr {
 		p.unexpectedHint(stringHint(t))
 	}
 	p.next()
-	e := &Match{Field: f, Op: op, Text: t.value, TextAt: t.at, IgnoreCase: p.ignoringCase()}
+	e := &Match{Field: f, Op: op, Text: t.value, StringAt: t.at, IgnoreCase: p.ignoringCase()}
 	if op != Matches {
 		e.foldCase()
 		return e
@@ -273,7 +273,7 @@ func (p *parser) equalIgnoringCase(f Field, op CompareOp, value *Literal) Expr {
 		p.fail(p.cur().at, CodeType, "write not "+f.String()+" = ..., which is true if no member has the value",
 			"`ignoring case` does not go with `!=` for members of an array")
 	}
-	e := &Match{Field: f, Op: Is, Text: value.Text, TextAt: value.At, IgnoreCase: p.ignoringCase()}
+	e := &Match{Field: f, Op: Is, Text: value.Text, StringAt: value.At, IgnoreCase: p.ignoringCase()}
 	e.foldCase()
 	if op == NotEqual {
 		return &Not{At: f.At, Term: e}
@@ -479,7 +479,7 @@ func numberLiteral(text string) (v Literal, ok bool) {
 			return v, true
 		}
 	}
-	v.Form = NumText
+	v.Form = NumString
 	v.Text = sign + digits
 	if exponent != 0 {
 		v.Text += "e" + strconv.Itoa(exponent)

@@ -93,7 +93,7 @@ func Share(a, b int) float64 {
 	return float64(a) / float64(b)
 }
 
-// KeyString returns a text that identifies the key of a group. 1 and "1" are different keys.
+// KeyString returns a string that identifies the key of a group. 1 and "1" are different keys.
 func KeyString(key []any) string { return fmt.Sprintf("%#v", key) }
 
 // OtherKey returns the key of the group with everything beyond the limit.

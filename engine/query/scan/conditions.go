@@ -76,12 +76,12 @@ func (c *Compiler) anyMember(array *parser.Field, e parser.Expr) (*Filter, error
 		return nil, err
 	}
 	needed := []byte(neededString(e))
-	return c.Where(array, Test{JSON: func(text []byte) bool {
-		if !bytes.Contains(text, needed) && bytes.IndexByte(text, '\\') < 0 {
+	return c.Where(array, Test{JSON: func(str []byte) bool {
+		if !bytes.Contains(str, needed) && bytes.IndexByte(str, '\\') < 0 {
 			return false // most arrays need not be parsed
 		}
 		found := false
-		eachMember(text, func(element []byte) bool {
+		eachMember(str, func(element []byte) bool {
 			found = member.holds(element)
 			return !found
 		})
@@ -94,8 +94,8 @@ func neededString(e parser.Expr) string {
 	switch e := e.(type) {
 	case *parser.And:
 		for _, term := range e.Terms {
-			if text := neededString(term); text != "" {
-				return text
+			if str := neededString(term); str != "" {
+				return str
 			}
 		}
 	case *parser.Compare:

@@ -109,7 +109,7 @@ type Test struct {
 	Int    func(v int64) bool        // an integer that does not fit into a float64, or the microseconds of a time field
 	Big    func(v value.BigInt) bool // nil: Number gets the nearest float64
 	Bool   func(v bool) bool
-	JSON   func(text []byte) bool // an array or empty object
+	JSON   func(str []byte) bool // an array or empty object
 	// Between, if not nil, accepts the same numbers as Number: those from the first to the second.
 	Between *[2]float64
 	Null    bool // an explicit null
@@ -449,16 +449,16 @@ func knownToFail(persons, refs []uint32, verdicts []atomic.Uint64) int {
 
 // idPasses tests the id that a reference of a row stands for.
 func (e *evaluator) idPasses(f *Filter, person, ref uint32) bool {
-	var text []byte
+	var str []byte
 	switch f.field.Kind {
 	case FieldUser:
-		text = e.names.UserID(person, ref)
+		str = e.names.UserID(person, ref)
 	case FieldAnonymous:
-		text = e.names.AnonymousID(person, ref)
+		str = e.names.AnonymousID(person, ref)
 	default:
-		text = []byte(e.names.Name(person))
+		str = []byte(e.names.Name(person))
 	}
-	return text != nil && f.test.String(text)
+	return str != nil && f.test.String(str)
 }
 
 func (e *evaluator) column(f *Filter, c segment.Column, from, to int, out Bits, x *segment.Scratch) error {
@@ -469,8 +469,8 @@ func (e *evaluator) column(f *Filter, c segment.Column, from, to int, out Bits, 
 		return e.strs(f, c, t.String, from, to, out, x)
 	case batch.KindJSON:
 		return e.strs(f, c, t.JSON, from, to, out, x)
-	case batch.KindNumText:
-		return e.strs(f, c, t.numText(), from, to, out, x)
+	case batch.KindNumString:
+		return e.strs(f, c, t.numString(), from, to, out, x)
 	case batch.KindNumber:
 		if t.Between != nil {
 			return c.MatchNumbers(t.Between[0], t.Between[1], out, from, to, x)
@@ -553,7 +553,7 @@ func (f *Filter) table(c segment.Column, dict *batch.Strings, pass func([]byte) 
 	}
 	t := known.(*passTable)
 	t.once.Do(func() {
-		if f.test.IsSlow && c.Kind() == batch.KindString { // an array can have the same text
+		if f.test.IsSlow && c.Kind() == batch.KindString { // an array can have the same string
 			t.codes = f.known.passing(dict, pass)
 		} else {
 			t.codes = passing(dict, pass)
@@ -615,13 +615,13 @@ func grow[T any](s []T, n int) []T {
 	return s[:n]
 }
 
-// numText returns the test for numbers that are stored as text, or nil if the test accepts no numbers.
-func (t *Test) numText() func([]byte) bool {
+// numString returns the test for numbers that are stored as a string, or nil if the test accepts no numbers.
+func (t *Test) numString() func([]byte) bool {
 	if t.Number == nil && t.Int == nil && t.Big == nil {
 		return nil
 	}
-	return func(text []byte) bool {
-		switch v := value.ParseNumber(text).(type) {
+	return func(str []byte) bool {
+		switch v := value.ParseNumber(str).(type) {
 		case value.BigInt:
 			if t.Big != nil {
 				return t.Big(v)

@@ -42,16 +42,16 @@ func (f *function) apply(v any) any {
 func (f *function) call(c parser.Call, v any) any {
 	switch c.Func {
 	case parser.FuncBucket:
-		if text, ok := v.(string); ok {
-			v = value.NumberIn([]byte(text))
+		if str, ok := v.(string); ok {
+			v = value.NumberIn([]byte(str))
 		}
 		return bucketOf(value.Float(v), c.Bounds)
 	case parser.FuncHost, parser.FuncPath, parser.FuncRoute:
-		text, ok := v.(string)
+		str, ok := v.(string)
 		if !ok {
 			return nil
 		}
-		return ofURL(c.Func, text)
+		return ofURL(c.Func, str)
 	}
 	micros, ok := f.moment(v)
 	if !ok {
@@ -72,7 +72,7 @@ func (f *function) call(c parser.Call, v any) any {
 	return nil
 }
 
-// moment reads a time as people send it: as text, or as seconds or milliseconds since 1970.
+// moment reads a time as people send it: as a string, or as seconds or milliseconds since 1970.
 func (f *function) moment(v any) (micros int64, ok bool) {
 	switch v := v.(type) {
 	case value.Moment:
@@ -137,8 +137,8 @@ func formatLimit(v float64) string {
 }
 
 // ofURL returns a part of a URL or path; nil if it has none.
-func ofURL(part parser.Func, text string) any {
-	u, err := url.Parse(strings.TrimSpace(text))
+func ofURL(part parser.Func, str string) any {
+	u, err := url.Parse(strings.TrimSpace(str))
 	if err != nil {
 		return nil
 	}
@@ -149,7 +149,7 @@ func ofURL(part parser.Func, text string) any {
 		return strings.ToLower(u.Hostname())
 	}
 	if u.Opaque != "" || u.Host == "" && !strings.HasPrefix(u.Path, "/") {
-		return nil // mailto:, or any other text
+		return nil // mailto:, or any other string
 	}
 	path := "/" + strings.Trim(u.Path, "/")
 	if part == parser.FuncPath {

@@ -12,8 +12,8 @@ import (
 )
 
 func TestQuartersWithAChangeOfTheClockAreNotKept(t *testing.T) {
-	quarterOf := func(text string) uint64 {
-		at, err := time.Parse(time.RFC3339, text)
+	quarterOf := func(str string) uint64 {
+		at, err := time.Parse(time.RFC3339, str)
 		require.NoError(t, err)
 		return uint64(at.UnixMicro()-batch.MinTime) / quarterHour
 	}
@@ -29,7 +29,7 @@ func TestQuartersWithAChangeOfTheClockAreNotKept(t *testing.T) {
 }
 
 func TestPartsOfURLs(t *testing.T) {
-	for text, want := range map[string][3]any{
+	for str, want := range map[string][3]any{
 		"https://Shop.example.com:80/product/123/?x=1#top": {"shop.example.com", "/product/123", "/product/*"},
 		"http://example.com":         {"example.com", "/", "/"},
 		"/user/3f2b8c1d-0d3e/edit":   {nil, "/user/3f2b8c1d-0d3e/edit", "/user/*/edit"},
@@ -39,8 +39,8 @@ func TestPartsOfURLs(t *testing.T) {
 		"plain text":                 {nil, nil, nil},
 		"":                           {nil, nil, nil},
 	} {
-		got := [3]any{ofURL(parser.FuncHost, text), ofURL(parser.FuncPath, text), ofURL(parser.FuncRoute, text)}
-		require.Equal(t, want, got, text)
+		got := [3]any{ofURL(parser.FuncHost, str), ofURL(parser.FuncPath, str), ofURL(parser.FuncRoute, str)}
+		require.Equal(t, want, got, str)
 	}
 }
 

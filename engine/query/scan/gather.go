@@ -569,7 +569,7 @@ func (w *Worker) columnNumbers(c segment.Column, only bool, out []float64, from,
 				out[i] = float64(v)
 			}
 		}
-	case batch.KindNumText, batch.KindString:
+	case batch.KindNumString, batch.KindString:
 		e.codes = grow(e.codes, len(out))
 		strs, err := c.Codes(e.codes, from, to, &w.x)
 		if err != nil {

@@ -63,17 +63,17 @@ func (g *Groups) Of(v any) uint32 {
 	case nil:
 		return 0
 	case string:
-		return g.text(batch.KindString, []byte(v))
+		return g.str(batch.KindString, []byte(v))
 	case float64:
 		return g.number(v)
 	case int64:
-		return g.text(batch.KindInt, strconv.AppendInt(nil, v, 10))
+		return g.str(batch.KindInt, strconv.AppendInt(nil, v, 10))
 	case value.BigInt:
-		return g.valueOf(batch.KindNumText, []byte(v.Digits), v)
+		return g.valueOf(batch.KindNumString, []byte(v.Digits), v)
 	case bool:
 		return g.bool(v)
 	case value.RawJSON:
-		return g.text(batch.KindJSON, []byte(v))
+		return g.str(batch.KindJSON, []byte(v))
 	case value.Moment:
 		return g.moment(v.Micros, func() string { return v.Text })
 	case value.Label:
@@ -88,17 +88,17 @@ func (g *Groups) Of(v any) uint32 {
 	return 0
 }
 
-func (g *Groups) text(kind batch.Kind, text []byte) uint32 {
-	if kind == batch.KindNumText {
-		return g.Of(value.ParseNumber(text))
+func (g *Groups) str(kind batch.Kind, str []byte) uint32 {
+	if kind == batch.KindNumString {
+		return g.Of(value.ParseNumber(str))
 	}
-	return g.valueOf(kind, text, nil)
+	return g.valueOf(kind, str, nil)
 }
 
-// valueOf returns the group of a kind and text. A new group gets v, or what the text says if that is nil.
-func (g *Groups) valueOf(kind batch.Kind, text []byte, v any) uint32 {
+// valueOf returns the group of a kind and string. A new group gets v, or what the string says if that is nil.
+func (g *Groups) valueOf(kind batch.Kind, str []byte, v any) uint32 {
 	key := make([]byte, 0, 64)
-	key = append(append(key, byte(kind)), text...)
+	key = append(append(key, byte(kind)), str...)
 	if i, ok := g.byString[string(key)]; ok {
 		return i
 	}
@@ -107,13 +107,13 @@ func (g *Groups) valueOf(kind batch.Kind, text []byte, v any) uint32 {
 	switch {
 	case v != nil:
 	case kind == batch.KindJSON:
-		v = value.RawJSON(text)
+		v = value.RawJSON(str)
 	case kind == batch.KindInt:
-		v, _ = strconv.ParseInt(string(text), 10, 64)
+		v, _ = strconv.ParseInt(string(str), 10, 64)
 	case kind == batch.KindBool:
-		v = text[0] == 1
+		v = str[0] == 1
 	default:
-		v = string(text)
+		v = string(str)
 	}
 	g.values = append(g.values, v)
 	return i
@@ -143,22 +143,22 @@ func inZone(micros int64, loc *time.Location) func() string {
 	return func() string { return time.UnixMicro(micros).In(loc).Format(time.RFC3339Nano) }
 }
 
-// moment numbers a time; text is called if it is new.
-func (g *Groups) moment(micros int64, text func() string) uint32 {
+// moment numbers a time; str is called if it is new.
+func (g *Groups) moment(micros int64, str func() string) uint32 {
 	i, ok := g.byTime[micros]
 	if !ok {
 		i = uint32(len(g.values))
 		g.byTime[micros] = i
-		g.values = append(g.values, value.Moment{Micros: micros, Text: text()})
+		g.values = append(g.values, value.Moment{Micros: micros, Text: str()})
 	}
 	return i
 }
 
 func (g *Groups) bool(v bool) uint32 {
 	if v {
-		return g.text(batch.KindBool, []byte{1})
+		return g.str(batch.KindBool, []byte{1})
 	}
-	return g.text(batch.KindBool, []byte{0})
+	return g.str(batch.KindBool, []byte{0})
 }
 
 // Read writes the groups of the rows [from, to) to dst.
@@ -187,7 +187,7 @@ func (g *Groups) Read(w *Worker, s *segment.Section, field Field, dst []uint32, 
 		}
 		return g.strs(w, c, batch.KindString, dst, from, to)
 	case FieldEvent:
-		i := g.text(batch.KindString, []byte(s.Event()))
+		i := g.str(batch.KindString, []byte(s.Event()))
 		for r := range dst {
 			dst[r] = i
 		}
@@ -207,7 +207,7 @@ func (g *Groups) Read(w *Worker, s *segment.Section, field Field, dst []uint32, 
 		}
 		for r, k := range e.keys {
 			if t := e.names.UserID(segment.KeyPerson(k), e.codes[r]); t != nil {
-				dst[r] = g.text(batch.KindString, t)
+				dst[r] = g.str(batch.KindString, t)
 			}
 		}
 	case FieldAnonymous:
@@ -216,12 +216,12 @@ func (g *Groups) Read(w *Worker, s *segment.Section, field Field, dst []uint32, 
 		}
 		for r, k := range e.keys {
 			if t := e.names.AnonymousID(segment.KeyPerson(k), e.codes[r]); t != nil {
-				dst[r] = g.text(batch.KindString, t)
+				dst[r] = g.str(batch.KindString, t)
 			}
 		}
 	case FieldPerson:
 		for r, k := range e.keys {
-			dst[r] = g.text(batch.KindString, []byte(e.names.Name(segment.KeyPerson(k))))
+			dst[r] = g.str(batch.KindString, []byte(e.names.Name(segment.KeyPerson(k))))
 		}
 	case FieldTime:
 		for r, k := range e.keys {
@@ -242,7 +242,7 @@ func (g *Groups) Read(w *Worker, s *segment.Section, field Field, dst []uint32, 
 func (g *Groups) column(w *Worker, c segment.Column, dst []uint32, from, to int) error {
 	e := &w.eval
 	switch c.Kind() {
-	case batch.KindString, batch.KindJSON, batch.KindNumText:
+	case batch.KindString, batch.KindJSON, batch.KindNumString:
 		return g.strs(w, c, c.Kind(), dst, from, to)
 	case batch.KindNumber:
 		e.nums = grow(e.nums, to-from)
@@ -302,7 +302,7 @@ func (g *Groups) strs(w *Worker, c segment.Column, kind batch.Kind, dst []uint32
 			continue
 		}
 		if table[code] == 0 {
-			table[code] = g.text(kind, strs.At(int(code-1)))
+			table[code] = g.str(kind, strs.At(int(code-1)))
 		}
 		dst[r] = table[code]
 	}

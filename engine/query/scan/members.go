@@ -98,7 +98,7 @@ func (m *Members) addValues() [][]byte {
 
 // usualKey is a key of the last member. The next one mostly has the same keys in the same order.
 type usualKey struct {
-	text  []byte // with quotes and colon
+	str   []byte // with quotes and colon
 	index int    // in Members.keys, or -1
 }
 
@@ -111,9 +111,9 @@ func (m *Members) read(array []byte, i int) (end int) {
 	i = skipSpace(array, i+1)
 	for n := 0; i < len(array) && array[i] == '"'; n++ {
 		var index, from, to int
-		if n < len(m.usual) && bytes.HasPrefix(array[i:], m.usual[n].text) {
+		if n < len(m.usual) && bytes.HasPrefix(array[i:], m.usual[n].str) {
 			index = m.usual[n].index
-			from = skipSpace(array, i+len(m.usual[n].text))
+			from = skipSpace(array, i+len(m.usual[n].str))
 			to = skipValue(array, from)
 		} else {
 			var key []byte
@@ -239,8 +239,8 @@ func numberInJSON(raw []byte, f *function) float64 {
 	if f != nil {
 		v = f.apply(v)
 	}
-	if text, ok := v.(string); ok {
-		return value.NumberIn([]byte(text))
+	if str, ok := v.(string); ok {
+		return value.NumberIn([]byte(str))
 	}
 	return value.Float(v)
 }
@@ -248,7 +248,7 @@ func numberInJSON(raw []byte, f *function) float64 {
 // ofJSON returns the group of a JSON value, or of what a function makes of it.
 func (g *Groups) ofJSON(value []byte, f *function) uint32 {
 	if f == nil && len(value) > 0 && value[0] == '"' {
-		return g.text(batch.KindString, unquote(value))
+		return g.str(batch.KindString, unquote(value))
 	}
 	v := fromJSON(value)
 	if f != nil {
@@ -406,10 +406,10 @@ func firstMember(array []byte) int {
 }
 
 // nextMember returns the index of the value after the one that ends at i, or of the closing bracket.
-func nextMember(text []byte, i int) int {
-	i = skipSpace(text, i)
-	if i < len(text) && text[i] == ',' {
-		return skipSpace(text, i+1)
+func nextMember(str []byte, i int) int {
+	i = skipSpace(str, i)
+	if i < len(str) && str[i] == ',' {
+		return skipSpace(str, i+1)
 	}
 	return i
 }
@@ -449,21 +449,21 @@ func keyValue(object []byte, i int) (key []byte, from, to int) {
 	return key, from, skipValue(object, from)
 }
 
-func skipSpace(text []byte, i int) int {
-	for i < len(text) && (text[i] == ' ' || text[i] == '\n' || text[i] == '\t' || text[i] == '\r') {
+func skipSpace(str []byte, i int) int {
+	for i < len(str) && (str[i] == ' ' || str[i] == '\n' || str[i] == '\t' || str[i] == '\r') {
 		i++
 	}
 	return i
 }
 
 // skipString returns the index after the string at i, and whether it has escapes.
-func skipString(text []byte, i int) (end int, isEscaped bool) {
+func skipString(str []byte, i int) (end int, isEscaped bool) {
 	i++
-	if n := bytes.IndexByte(text[i:], '"'); n >= 0 && bytes.IndexByte(text[i:i+n], '\\') < 0 {
+	if n := bytes.IndexByte(str[i:], '"'); n >= 0 && bytes.IndexByte(str[i:i+n], '\\') < 0 {
 		return i + n + 1, false
 	}
-	for ; i < len(text) && text[i] != '"'; i++ {
-		if text[i] == '\\' {
+	for ; i < len(str) && str[i] != '"'; i++ {
+		if str[i] == '\\' {
 			isEscaped = true
 			i++
 		}
@@ -472,30 +472,30 @@ func skipString(text []byte, i int) (end int, isEscaped bool) {
 }
 
 // endOfString returns the index after the string at i.
-func endOfString(text []byte, i int) int {
-	if n := bytes.IndexByte(text[i+1:], '"'); n >= 0 && text[i+n] != '\\' {
+func endOfString(str []byte, i int) int {
+	if n := bytes.IndexByte(str[i+1:], '"'); n >= 0 && str[i+n] != '\\' {
 		return i + n + 2
 	}
-	end, _ := skipString(text, i)
+	end, _ := skipString(str, i)
 	return end
 }
 
 // skipValue returns the index after the value at i.
-func skipValue(text []byte, i int) int {
-	switch c := text[i]; {
+func skipValue(str []byte, i int) int {
+	switch c := str[i]; {
 	case c == '"':
-		return endOfString(text, i)
+		return endOfString(str, i)
 	case c != '[' && c != '{':
-		for i < len(text) && !isJSONEnd(text[i]) {
+		for i < len(str) && !isJSONEnd(str[i]) {
 			i++
 		}
 		return i
 	}
 	depth := 0
-	for i < len(text) {
-		switch text[i] {
+	for i < len(str) {
+		switch str[i] {
 		case '"':
-			i = endOfString(text, i)
+			i = endOfString(str, i)
 			continue
 		case '[', '{':
 			depth++
@@ -507,7 +507,7 @@ func skipValue(text []byte, i int) int {
 		}
 		i++
 	}
-	return len(text)
+	return len(str)
 }
 
 func isJSONEnd(c byte) bool {
@@ -520,10 +520,10 @@ func isJSONEnd(c byte) bool {
 
 // shortNumber reads a number of up to 15 digits without an exponent; ok is false for anything else. Its digits and the
 // power of ten are exact, and so their quotient is the nearest float64.
-func shortNumber(text []byte) (v float64, ok bool) {
-	digits := text
-	if len(text) > 0 && text[0] == '-' {
-		digits = text[1:]
+func shortNumber(str []byte) (v float64, ok bool) {
+	digits := str
+	if len(str) > 0 && str[0] == '-' {
+		digits = str[1:]
 	}
 	const mostDigits = 15
 	if len(digits) == 0 || len(digits) > mostDigits+1 {
@@ -549,22 +549,22 @@ func shortNumber(text []byte) (v float64, ok bool) {
 		}
 	}
 	v = float64(whole) / scale
-	if len(digits) < len(text) {
+	if len(digits) < len(str) {
 		v = -v + 0 // no negative zero
 	}
 	return v, true
 }
 
-// unquote returns the text of a JSON string. Most have no escapes and share its memory.
-func unquote(text []byte) []byte {
-	for _, c := range text {
+// unquote returns the content of a JSON string. Most have no escapes and share its memory.
+func unquote(str []byte) []byte {
+	for _, c := range str {
 		if c == '\\' {
 			var s string
-			if json.Unmarshal(text, &s) != nil {
+			if json.Unmarshal(str, &s) != nil {
 				return nil
 			}
 			return []byte(s)
 		}
 	}
-	return text[1 : len(text)-1]
+	return str[1 : len(str)-1]
 }

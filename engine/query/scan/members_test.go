@@ -44,14 +44,14 @@ func TestMembersOfAnArrayAreRead(t *testing.T) {
 }
 
 func TestShortNumbersAreExact(t *testing.T) {
-	for _, text := range []string{"0", "-0", "12", "-0.3", "277.2", "99999999999999.9", "123456789012345", "0.00000000000001"} {
-		v, ok := shortNumber([]byte(text))
-		want, _ := strconv.ParseFloat(text, 64)
-		require.True(t, ok, text)
-		require.Equal(t, want+0, v, text)
+	for _, str := range []string{"0", "-0", "12", "-0.3", "277.2", "99999999999999.9", "123456789012345", "0.00000000000001"} {
+		v, ok := shortNumber([]byte(str))
+		want, _ := strconv.ParseFloat(str, 64)
+		require.True(t, ok, str)
+		require.Equal(t, want+0, v, str)
 	}
-	for _, text := range []string{"", "-", "1e5", `"1"`, "null", "1234567890123456", "1.2.3"} {
-		_, ok := shortNumber([]byte(text))
-		require.False(t, ok, text)
+	for _, str := range []string{"", "-", "1e5", `"1"`, "null", "1234567890123456", "1.2.3"} {
+		_, ok := shortNumber([]byte(str))
+		require.False(t, ok, str)
 	}
 }

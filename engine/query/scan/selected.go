@@ -69,7 +69,7 @@ func (g *Groups) ofCode(strs *batch.Strings, code uint32) uint32 {
 	if code == 0 {
 		return 0
 	}
-	return g.text(batch.KindString, strs.At(int(code-1)))
+	return g.str(batch.KindString, strs.At(int(code-1)))
 }
 
 // Selected returns the combinations of the selected rows, in the memory of buffer if it is large enough. There must be a field.
@@ -156,8 +156,8 @@ func translate(dst, codes, table []uint32) int {
 // Freeze drops all but the values, for a numbering that outlives its query, and returns about how many bytes their strings take.
 // Nothing can be added afterwards.
 func (g *Groups) Freeze() (bytes int64) {
-	for text := range g.byString {
-		bytes += int64(len(text))
+	for str := range g.byString {
+		bytes += int64(len(str))
 	}
 	*g = Groups{values: g.values}
 	return bytes

@@ -91,7 +91,7 @@ func (k *Sketch) addStrings(w *Worker, c segment.Column, where *Filter, from, to
 }
 
 // AddString adds rows that were counted elsewhere.
-func (k *Sketch) AddString(text string, rows int64) { k.counters[k.counterOf([]byte(text))] += rows }
+func (k *Sketch) AddString(str string, rows int64) { k.counters[k.counterOf([]byte(str))] += rows }
 
 // flush moves the counts by code to the counters.
 func (k *Sketch) flush() {
@@ -106,8 +106,8 @@ func (k *Sketch) flush() {
 	k.dict = nil
 }
 
-func (k *Sketch) counterOf(text []byte) int {
-	return int(maphash.Bytes(sketchSeed, text)) & (len(k.counters) - 1)
+func (k *Sketch) counterOf(str []byte) int {
+	return int(maphash.Bytes(sketchSeed, str)) & (len(k.counters) - 1)
 }
 
 // Counters returns the counters, which must not be changed.
@@ -133,6 +133,6 @@ func (k *Sketch) Candidates(rows int64) Test {
 		}
 	}
 	test := AnyValue()
-	test.String = func(text []byte) bool { return frequent.Has(k.counterOf(text)) }
+	test.String = func(str []byte) bool { return frequent.Has(k.counterOf(str)) }
 	return test
 }

@@ -87,7 +87,7 @@ func (t *Tuples) CountDirectory(s *segment.Section, where *Filter, fields []Fiel
 	case len(fields) > 1:
 		return false, nil
 	case fields[0].Kind == FieldEvent && fields[0].function == nil:
-		add(t.one(t.fields[0].text(batch.KindString, []byte(s.Event()))), n)
+		add(t.one(t.fields[0].str(batch.KindString, []byte(s.Event()))), n)
 		return true, nil
 	case n < s.Rows():
 		return false, nil
@@ -190,7 +190,7 @@ func (t *Tuples) countValues(s *segment.Section, field Field, n int, values func
 		case int(code) > dict.Len():
 			return false, nil // damage: reading the codes says so
 		default:
-			group = g.text(kind, dict.At(int(code-1)))
+			group = g.str(kind, dict.At(int(code-1)))
 		}
 		if field.function != nil {
 			group = t.fields[0].result(field.function, group)
@@ -293,16 +293,16 @@ func (t *Test) isOutside(c segment.Column) bool {
 }
 
 func (f *Filter) tallyColumn(c segment.Column) (n int, ok bool, err error) {
-	text := f.test.String
+	str := f.test.String
 	switch c.Kind() {
 	case batch.KindNumber:
 		return 0, f.test.Number == nil || f.test.isOutside(c), nil
 	case batch.KindInt:
 		return 0, f.test.Int == nil, nil
 	case batch.KindJSON:
-		text = f.test.JSON
-	case batch.KindNumText:
-		text = f.test.numText()
+		str = f.test.JSON
+	case batch.KindNumString:
+		str = f.test.numString()
 	case batch.KindBool, batch.KindNull:
 		pass := f.test.codes(c.Kind())
 		if pass == nil {
@@ -311,14 +311,14 @@ func (f *Filter) tallyColumn(c segment.Column) (n int, ok bool, err error) {
 		n, ok = passed(c, pass)
 		return n, ok, nil
 	}
-	if text == nil {
+	if str == nil {
 		return 0, true, nil
 	}
 	dict, err := c.Dict()
 	if err != nil || dict == nil {
 		return 0, false, err
 	}
-	table := f.table(c, dict, text)
+	table := f.table(c, dict, str)
 	if !slices.Contains(table, true) {
 		return 0, true, nil
 	}

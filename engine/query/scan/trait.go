@@ -43,8 +43,8 @@ func (t *Trait) readNumbers() {
 	t.number = make([]float64, len(t.values))
 	for code, v := range t.values {
 		t.number[code] = value.Float(v)
-		if text, ok := v.(string); ok {
-			t.number[code] = value.NumberIn([]byte(text))
+		if str, ok := v.(string); ok {
+			t.number[code] = value.NumberIn([]byte(str))
 		}
 	}
 }
@@ -102,8 +102,8 @@ func (t *Test) Accepts(l *event.Leaf) bool {
 		return t.Number != nil && t.Number(l.Num)
 	case batch.KindInt:
 		return t.Int != nil && t.Int(l.Int)
-	case batch.KindNumText:
-		pass := t.numText()
+	case batch.KindNumString:
+		pass := t.numString()
 		return pass != nil && pass(l.Text)
 	case batch.KindBool:
 		return t.Bool != nil && t.Bool(l.Bool)
@@ -146,7 +146,7 @@ func ValueOf(l *event.Leaf) any {
 		return l.Num
 	case batch.KindInt:
 		return l.Int
-	case batch.KindNumText:
+	case batch.KindNumString:
 		return value.ParseNumber(l.Text)
 	case batch.KindBool:
 		return l.Bool
@@ -166,7 +166,7 @@ func leafOf(v any) event.Leaf {
 	case int64:
 		return event.Leaf{Kind: batch.KindInt, Int: v}
 	case value.BigInt:
-		return event.Leaf{Kind: batch.KindNumText, Text: []byte(v.Digits)}
+		return event.Leaf{Kind: batch.KindNumString, Text: []byte(v.Digits)}
 	case bool:
 		return event.Leaf{Kind: batch.KindBool, Bool: v}
 	case value.RawJSON:

@@ -691,7 +691,7 @@ func keyOfLeaf(l *event.Leaf) string {
 			return numberKey(1)
 		}
 		return numberKey(0)
-	case batch.KindNumText:
+	case batch.KindNumString:
 		if number, isNumber := floatOf(l.Text); isNumber {
 			return numberKey(number)
 		}

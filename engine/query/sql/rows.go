@@ -284,7 +284,7 @@ func resultLeaf(ctx sqlite3.Context, l *event.Leaf) {
 		ctx.ResultFloat(l.Num)
 	case batch.KindInt:
 		ctx.ResultInt64(l.Int)
-	case batch.KindNumText:
+	case batch.KindNumString:
 		number, isNumber := floatOf(l.Text)
 		if !isNumber {
 			ctx.ResultRawText(l.Text)

@@ -107,5 +107,5 @@ func (j *job) addColumns(path string, all parquet.Paths) error {
 }
 
 func fitsColumn(k batch.Kind) bool {
-	return k != batch.KindJSON && k != batch.KindInt && k != batch.KindNumText
+	return k != batch.KindJSON && k != batch.KindInt && k != batch.KindNumString
 }

@@ -118,7 +118,7 @@ func (w *worker) search(d *event.Draft, i int, r *rule) {
 		if d.Number(i) >= minCard {
 			w.inNumber(d, i)
 		}
-	case batch.KindInt, batch.KindNumText:
+	case batch.KindInt, batch.KindNumString:
 		w.inNumber(d, i)
 	}
 }

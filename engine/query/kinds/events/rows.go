@@ -48,7 +48,7 @@ const (
 // ErrTooLong means that events are too large to be read together.
 var ErrTooLong = errors.New("the events are too large to be read together")
 
-// keep copies a text of an event, which would otherwise keep all others of its block in memory.
+// keep copies a string of an event, which would otherwise keep all others of its block in memory.
 func (r *RowReader) keep(text []byte) []byte {
 	if r.bytes += len(text); r.bytes > r.limit || text == nil {
 		return nil
