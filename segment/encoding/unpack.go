@@ -9,1258 +9,1030 @@ import "unsafe"
 func unpackGroups[T Word](dst []T, p unsafe.Pointer, base T, width int) {
 	switch width {
 	case 1:
-		unpack1(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1) + base
+			d[1] = T(w>>1&0x1) + base
+			d[2] = T(w>>2&0x1) + base
+			d[3] = T(w>>3&0x1) + base
+			d[4] = T(w>>4&0x1) + base
+			d[5] = T(w>>5&0x1) + base
+			d[6] = T(w>>6&0x1) + base
+			d[7] = T(w>>7&0x1) + base
+			dst, p = dst[8:], unsafe.Add(p, 1)
+		}
 	case 2:
-		unpack2(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3) + base
+			d[1] = T(w>>2&0x3) + base
+			d[2] = T(w>>4&0x3) + base
+			d[3] = T(w>>6&0x3) + base
+			d[4] = T(w>>8&0x3) + base
+			d[5] = T(w>>10&0x3) + base
+			d[6] = T(w>>12&0x3) + base
+			d[7] = T(w>>14&0x3) + base
+			dst, p = dst[8:], unsafe.Add(p, 2)
+		}
 	case 3:
-		unpack3(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7) + base
+			d[1] = T(w>>3&0x7) + base
+			d[2] = T(w>>6&0x7) + base
+			d[3] = T(w>>9&0x7) + base
+			d[4] = T(w>>12&0x7) + base
+			d[5] = T(w>>15&0x7) + base
+			d[6] = T(w>>18&0x7) + base
+			d[7] = T(w>>21&0x7) + base
+			dst, p = dst[8:], unsafe.Add(p, 3)
+		}
 	case 4:
-		unpack4(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xf) + base
+			d[1] = T(w>>4&0xf) + base
+			d[2] = T(w>>8&0xf) + base
+			d[3] = T(w>>12&0xf) + base
+			d[4] = T(w>>16&0xf) + base
+			d[5] = T(w>>20&0xf) + base
+			d[6] = T(w>>24&0xf) + base
+			d[7] = T(w>>28&0xf) + base
+			dst, p = dst[8:], unsafe.Add(p, 4)
+		}
 	case 5:
-		unpack5(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1f) + base
+			d[1] = T(w>>5&0x1f) + base
+			d[2] = T(w>>10&0x1f) + base
+			d[3] = T(w>>15&0x1f) + base
+			d[4] = T(w>>20&0x1f) + base
+			d[5] = T(w>>25&0x1f) + base
+			d[6] = T(w>>30&0x1f) + base
+			d[7] = T(w>>35&0x1f) + base
+			dst, p = dst[8:], unsafe.Add(p, 5)
+		}
 	case 6:
-		unpack6(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3f) + base
+			d[1] = T(w>>6&0x3f) + base
+			d[2] = T(w>>12&0x3f) + base
+			d[3] = T(w>>18&0x3f) + base
+			d[4] = T(w>>24&0x3f) + base
+			d[5] = T(w>>30&0x3f) + base
+			d[6] = T(w>>36&0x3f) + base
+			d[7] = T(w>>42&0x3f) + base
+			dst, p = dst[8:], unsafe.Add(p, 6)
+		}
 	case 7:
-		unpack7(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7f) + base
+			d[1] = T(w>>7&0x7f) + base
+			d[2] = T(w>>14&0x7f) + base
+			d[3] = T(w>>21&0x7f) + base
+			d[4] = T(w>>28&0x7f) + base
+			d[5] = T(w>>35&0x7f) + base
+			d[6] = T(w>>42&0x7f) + base
+			d[7] = T(w>>49&0x7f) + base
+			dst, p = dst[8:], unsafe.Add(p, 7)
+		}
 	case 8:
-		unpack8(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xff) + base
+			d[1] = T(w>>8&0xff) + base
+			d[2] = T(w>>16&0xff) + base
+			d[3] = T(w>>24&0xff) + base
+			d[4] = T(w>>32&0xff) + base
+			d[5] = T(w>>40&0xff) + base
+			d[6] = T(w>>48&0xff) + base
+			d[7] = T(w>>56&0xff) + base
+			dst, p = dst[8:], unsafe.Add(p, 8)
+		}
 	case 9:
-		unpack9(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1ff) + base
+			d[1] = T(w>>9&0x1ff) + base
+			d[2] = T(w>>18&0x1ff) + base
+			d[3] = T(w>>27&0x1ff) + base
+			d[4] = T(w>>36&0x1ff) + base
+			d[5] = T(w>>45&0x1ff) + base
+			d[6] = T(w>>54&0x1ff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[7] = T(w>>7&0x1ff) + base
+			dst, p = dst[8:], unsafe.Add(p, 9)
+		}
 	case 10:
-		unpack10(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3ff) + base
+			d[1] = T(w>>10&0x3ff) + base
+			d[2] = T(w>>20&0x3ff) + base
+			d[3] = T(w>>30&0x3ff) + base
+			d[4] = T(w>>40&0x3ff) + base
+			d[5] = T(w>>50&0x3ff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[6] = T(w>>4&0x3ff) + base
+			d[7] = T(w>>14&0x3ff) + base
+			dst, p = dst[8:], unsafe.Add(p, 10)
+		}
 	case 11:
-		unpack11(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7ff) + base
+			d[1] = T(w>>11&0x7ff) + base
+			d[2] = T(w>>22&0x7ff) + base
+			d[3] = T(w>>33&0x7ff) + base
+			d[4] = T(w>>44&0x7ff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[5] = T(w>>7&0x7ff) + base
+			d[6] = T(w>>18&0x7ff) + base
+			d[7] = T(w>>29&0x7ff) + base
+			dst, p = dst[8:], unsafe.Add(p, 11)
+		}
 	case 12:
-		unpack12(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xfff) + base
+			d[1] = T(w>>12&0xfff) + base
+			d[2] = T(w>>24&0xfff) + base
+			d[3] = T(w>>36&0xfff) + base
+			d[4] = T(w>>48&0xfff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[5] = T(w>>4&0xfff) + base
+			d[6] = T(w>>16&0xfff) + base
+			d[7] = T(w>>28&0xfff) + base
+			dst, p = dst[8:], unsafe.Add(p, 12)
+		}
 	case 13:
-		unpack13(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1fff) + base
+			d[1] = T(w>>13&0x1fff) + base
+			d[2] = T(w>>26&0x1fff) + base
+			d[3] = T(w>>39&0x1fff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[4] = T(w>>4&0x1fff) + base
+			d[5] = T(w>>17&0x1fff) + base
+			d[6] = T(w>>30&0x1fff) + base
+			d[7] = T(w>>43&0x1fff) + base
+			dst, p = dst[8:], unsafe.Add(p, 13)
+		}
 	case 14:
-		unpack14(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3fff) + base
+			d[1] = T(w>>14&0x3fff) + base
+			d[2] = T(w>>28&0x3fff) + base
+			d[3] = T(w>>42&0x3fff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[4] = T(w&0x3fff) + base
+			d[5] = T(w>>14&0x3fff) + base
+			d[6] = T(w>>28&0x3fff) + base
+			d[7] = T(w>>42&0x3fff) + base
+			dst, p = dst[8:], unsafe.Add(p, 14)
+		}
 	case 15:
-		unpack15(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7fff) + base
+			d[1] = T(w>>15&0x7fff) + base
+			d[2] = T(w>>30&0x7fff) + base
+			d[3] = T(w>>45&0x7fff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[4] = T(w>>4&0x7fff) + base
+			d[5] = T(w>>19&0x7fff) + base
+			d[6] = T(w>>34&0x7fff) + base
+			d[7] = T(w>>49&0x7fff) + base
+			dst, p = dst[8:], unsafe.Add(p, 15)
+		}
 	case 16:
-		unpack16(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xffff) + base
+			d[1] = T(w>>16&0xffff) + base
+			d[2] = T(w>>32&0xffff) + base
+			d[3] = T(w>>48&0xffff) + base
+			w = *(*uint64)(unsafe.Add(p, 8))
+			d[4] = T(w&0xffff) + base
+			d[5] = T(w>>16&0xffff) + base
+			d[6] = T(w>>32&0xffff) + base
+			d[7] = T(w>>48&0xffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 16)
+		}
 	case 17:
-		unpack17(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1ffff) + base
+			d[1] = T(w>>17&0x1ffff) + base
+			d[2] = T(w>>34&0x1ffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[3] = T(w>>3&0x1ffff) + base
+			d[4] = T(w>>20&0x1ffff) + base
+			d[5] = T(w>>37&0x1ffff) + base
+			w = *(*uint64)(unsafe.Add(p, 12))
+			d[6] = T(w>>6&0x1ffff) + base
+			d[7] = T(w>>23&0x1ffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 17)
+		}
 	case 18:
-		unpack18(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3ffff) + base
+			d[1] = T(w>>18&0x3ffff) + base
+			d[2] = T(w>>36&0x3ffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[3] = T(w>>6&0x3ffff) + base
+			d[4] = T(w>>24&0x3ffff) + base
+			d[5] = T(w>>42&0x3ffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[6] = T(w>>4&0x3ffff) + base
+			d[7] = T(w>>22&0x3ffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 18)
+		}
 	case 19:
-		unpack19(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7ffff) + base
+			d[1] = T(w>>19&0x7ffff) + base
+			d[2] = T(w>>38&0x7ffff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[3] = T(w>>1&0x7ffff) + base
+			d[4] = T(w>>20&0x7ffff) + base
+			d[5] = T(w>>39&0x7ffff) + base
+			w = *(*uint64)(unsafe.Add(p, 14))
+			d[6] = T(w>>2&0x7ffff) + base
+			d[7] = T(w>>21&0x7ffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 19)
+		}
 	case 20:
-		unpack20(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xfffff) + base
+			d[1] = T(w>>20&0xfffff) + base
+			d[2] = T(w>>40&0xfffff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[3] = T(w>>4&0xfffff) + base
+			d[4] = T(w>>24&0xfffff) + base
+			d[5] = T(w>>44&0xfffff) + base
+			w = *(*uint64)(unsafe.Add(p, 15))
+			d[6] = T(w&0xfffff) + base
+			d[7] = T(w>>20&0xfffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 20)
+		}
 	case 21:
-		unpack21(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1fffff) + base
+			d[1] = T(w>>21&0x1fffff) + base
+			d[2] = T(w>>42&0x1fffff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[3] = T(w>>7&0x1fffff) + base
+			d[4] = T(w>>28&0x1fffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[5] = T(w>>1&0x1fffff) + base
+			d[6] = T(w>>22&0x1fffff) + base
+			d[7] = T(w>>43&0x1fffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 21)
+		}
 	case 22:
-		unpack22(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3fffff) + base
+			d[1] = T(w>>22&0x3fffff) + base
+			w = *(*uint64)(unsafe.Add(p, 5))
+			d[2] = T(w>>4&0x3fffff) + base
+			d[3] = T(w>>26&0x3fffff) + base
+			w = *(*uint64)(unsafe.Add(p, 11))
+			d[4] = T(w&0x3fffff) + base
+			d[5] = T(w>>22&0x3fffff) + base
+			w = *(*uint64)(unsafe.Add(p, 16))
+			d[6] = T(w>>4&0x3fffff) + base
+			d[7] = T(w>>26&0x3fffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 22)
+		}
 	case 23:
-		unpack23(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7fffff) + base
+			d[1] = T(w>>23&0x7fffff) + base
+			w = *(*uint64)(unsafe.Add(p, 5))
+			d[2] = T(w>>6&0x7fffff) + base
+			d[3] = T(w>>29&0x7fffff) + base
+			w = *(*uint64)(unsafe.Add(p, 11))
+			d[4] = T(w>>4&0x7fffff) + base
+			d[5] = T(w>>27&0x7fffff) + base
+			w = *(*uint64)(unsafe.Add(p, 17))
+			d[6] = T(w>>2&0x7fffff) + base
+			d[7] = T(w>>25&0x7fffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 23)
+		}
 	case 24:
-		unpack24(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xffffff) + base
+			d[1] = T(w>>24&0xffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[2] = T(w&0xffffff) + base
+			d[3] = T(w>>24&0xffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 12))
+			d[4] = T(w&0xffffff) + base
+			d[5] = T(w>>24&0xffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 18))
+			d[6] = T(w&0xffffff) + base
+			d[7] = T(w>>24&0xffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 24)
+		}
 	case 25:
-		unpack25(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1ffffff) + base
+			d[1] = T(w>>25&0x1ffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[2] = T(w>>2&0x1ffffff) + base
+			d[3] = T(w>>27&0x1ffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 12))
+			d[4] = T(w>>4&0x1ffffff) + base
+			d[5] = T(w>>29&0x1ffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 18))
+			d[6] = T(w>>6&0x1ffffff) + base
+			d[7] = T(w>>31&0x1ffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 25)
+		}
 	case 26:
-		unpack26(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3ffffff) + base
+			d[1] = T(w>>26&0x3ffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[2] = T(w>>4&0x3ffffff) + base
+			d[3] = T(w>>30&0x3ffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[4] = T(w&0x3ffffff) + base
+			d[5] = T(w>>26&0x3ffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 19))
+			d[6] = T(w>>4&0x3ffffff) + base
+			d[7] = T(w>>30&0x3ffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 26)
+		}
 	case 27:
-		unpack27(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7ffffff) + base
+			d[1] = T(w>>27&0x7ffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[2] = T(w>>6&0x7ffffff) + base
+			d[3] = T(w>>33&0x7ffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[4] = T(w>>4&0x7ffffff) + base
+			d[5] = T(w>>31&0x7ffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 20))
+			d[6] = T(w>>2&0x7ffffff) + base
+			d[7] = T(w>>29&0x7ffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 27)
+		}
 	case 28:
-		unpack28(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xfffffff) + base
+			d[1] = T(w>>28&0xfffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[2] = T(w&0xfffffff) + base
+			d[3] = T(w>>28&0xfffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 14))
+			d[4] = T(w&0xfffffff) + base
+			d[5] = T(w>>28&0xfffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 21))
+			d[6] = T(w&0xfffffff) + base
+			d[7] = T(w>>28&0xfffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 28)
+		}
 	case 29:
-		unpack29(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1fffffff) + base
+			d[1] = T(w>>29&0x1fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[2] = T(w>>2&0x1fffffff) + base
+			d[3] = T(w>>31&0x1fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 14))
+			d[4] = T(w>>4&0x1fffffff) + base
+			d[5] = T(w>>33&0x1fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 21))
+			d[6] = T(w>>6&0x1fffffff) + base
+			d[7] = T(w>>35&0x1fffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 29)
+		}
 	case 30:
-		unpack30(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3fffffff) + base
+			d[1] = T(w>>30&0x3fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[2] = T(w>>4&0x3fffffff) + base
+			d[3] = T(w>>34&0x3fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 15))
+			d[4] = T(w&0x3fffffff) + base
+			d[5] = T(w>>30&0x3fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 22))
+			d[6] = T(w>>4&0x3fffffff) + base
+			d[7] = T(w>>34&0x3fffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 30)
+		}
 	case 31:
-		unpack31(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7fffffff) + base
+			d[1] = T(w>>31&0x7fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[2] = T(w>>6&0x7fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 11))
+			d[3] = T(w>>5&0x7fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 15))
+			d[4] = T(w>>4&0x7fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 19))
+			d[5] = T(w>>3&0x7fffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 23))
+			d[6] = T(w>>2&0x7fffffff) + base
+			d[7] = T(w>>33&0x7fffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 31)
+		}
 	case 32:
-		unpack32(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xffffffff) + base
+			d[1] = T(w>>32&0xffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 8))
+			d[2] = T(w&0xffffffff) + base
+			d[3] = T(w>>32&0xffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 16))
+			d[4] = T(w&0xffffffff) + base
+			d[5] = T(w>>32&0xffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 24))
+			d[6] = T(w&0xffffffff) + base
+			d[7] = T(w>>32&0xffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 32)
+		}
 	case 33:
-		unpack33(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 4))
+			d[1] = T(w>>1&0x1ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 8))
+			d[2] = T(w>>2&0x1ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 12))
+			d[3] = T(w>>3&0x1ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 16))
+			d[4] = T(w>>4&0x1ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 20))
+			d[5] = T(w>>5&0x1ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 24))
+			d[6] = T(w>>6&0x1ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 28))
+			d[7] = T(w>>7&0x1ffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 33)
+		}
 	case 34:
-		unpack34(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 4))
+			d[1] = T(w>>2&0x3ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 8))
+			d[2] = T(w>>4&0x3ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 12))
+			d[3] = T(w>>6&0x3ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 17))
+			d[4] = T(w&0x3ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 21))
+			d[5] = T(w>>2&0x3ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 25))
+			d[6] = T(w>>4&0x3ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 29))
+			d[7] = T(w>>6&0x3ffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 34)
+		}
 	case 35:
-		unpack35(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 4))
+			d[1] = T(w>>3&0x7ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 8))
+			d[2] = T(w>>6&0x7ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[3] = T(w>>1&0x7ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 17))
+			d[4] = T(w>>4&0x7ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 21))
+			d[5] = T(w>>7&0x7ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 26))
+			d[6] = T(w>>2&0x7ffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 30))
+			d[7] = T(w>>5&0x7ffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 35)
+		}
 	case 36:
-		unpack36(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xfffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 4))
+			d[1] = T(w>>4&0xfffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 9))
+			d[2] = T(w&0xfffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[3] = T(w>>4&0xfffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 18))
+			d[4] = T(w&0xfffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 22))
+			d[5] = T(w>>4&0xfffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 27))
+			d[6] = T(w&0xfffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 31))
+			d[7] = T(w>>4&0xfffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 36)
+		}
 	case 37:
-		unpack37(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 4))
+			d[1] = T(w>>5&0x1fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 9))
+			d[2] = T(w>>2&0x1fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[3] = T(w>>7&0x1fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 18))
+			d[4] = T(w>>4&0x1fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 23))
+			d[5] = T(w>>1&0x1fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 27))
+			d[6] = T(w>>6&0x1fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 32))
+			d[7] = T(w>>3&0x1fffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 37)
+		}
 	case 38:
-		unpack38(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 4))
+			d[1] = T(w>>6&0x3fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 9))
+			d[2] = T(w>>4&0x3fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 14))
+			d[3] = T(w>>2&0x3fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 19))
+			d[4] = T(w&0x3fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 23))
+			d[5] = T(w>>6&0x3fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 28))
+			d[6] = T(w>>4&0x3fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 33))
+			d[7] = T(w>>2&0x3fffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 38)
+		}
 	case 39:
-		unpack39(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 4))
+			d[1] = T(w>>7&0x7fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 9))
+			d[2] = T(w>>6&0x7fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 14))
+			d[3] = T(w>>5&0x7fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 19))
+			d[4] = T(w>>4&0x7fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 24))
+			d[5] = T(w>>3&0x7fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 29))
+			d[6] = T(w>>2&0x7fffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 34))
+			d[7] = T(w>>1&0x7fffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 39)
+		}
 	case 40:
-		unpack40(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 5))
+			d[1] = T(w&0xffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 10))
+			d[2] = T(w&0xffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 15))
+			d[3] = T(w&0xffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 20))
+			d[4] = T(w&0xffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 25))
+			d[5] = T(w&0xffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 30))
+			d[6] = T(w&0xffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 35))
+			d[7] = T(w&0xffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 40)
+		}
 	case 41:
-		unpack41(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 5))
+			d[1] = T(w>>1&0x1ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 10))
+			d[2] = T(w>>2&0x1ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 15))
+			d[3] = T(w>>3&0x1ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 20))
+			d[4] = T(w>>4&0x1ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 25))
+			d[5] = T(w>>5&0x1ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 30))
+			d[6] = T(w>>6&0x1ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 35))
+			d[7] = T(w>>7&0x1ffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 41)
+		}
 	case 42:
-		unpack42(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 5))
+			d[1] = T(w>>2&0x3ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 10))
+			d[2] = T(w>>4&0x3ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 15))
+			d[3] = T(w>>6&0x3ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 21))
+			d[4] = T(w&0x3ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 26))
+			d[5] = T(w>>2&0x3ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 31))
+			d[6] = T(w>>4&0x3ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 36))
+			d[7] = T(w>>6&0x3ffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 42)
+		}
 	case 43:
-		unpack43(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 5))
+			d[1] = T(w>>3&0x7ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 10))
+			d[2] = T(w>>6&0x7ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 16))
+			d[3] = T(w>>1&0x7ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 21))
+			d[4] = T(w>>4&0x7ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 26))
+			d[5] = T(w>>7&0x7ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 32))
+			d[6] = T(w>>2&0x7ffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 37))
+			d[7] = T(w>>5&0x7ffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 43)
+		}
 	case 44:
-		unpack44(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xfffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 5))
+			d[1] = T(w>>4&0xfffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 11))
+			d[2] = T(w&0xfffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 16))
+			d[3] = T(w>>4&0xfffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 22))
+			d[4] = T(w&0xfffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 27))
+			d[5] = T(w>>4&0xfffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 33))
+			d[6] = T(w&0xfffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 38))
+			d[7] = T(w>>4&0xfffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 44)
+		}
 	case 45:
-		unpack45(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 5))
+			d[1] = T(w>>5&0x1fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 11))
+			d[2] = T(w>>2&0x1fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 16))
+			d[3] = T(w>>7&0x1fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 22))
+			d[4] = T(w>>4&0x1fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 28))
+			d[5] = T(w>>1&0x1fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 33))
+			d[6] = T(w>>6&0x1fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 39))
+			d[7] = T(w>>3&0x1fffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 45)
+		}
 	case 46:
-		unpack46(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 5))
+			d[1] = T(w>>6&0x3fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 11))
+			d[2] = T(w>>4&0x3fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 17))
+			d[3] = T(w>>2&0x3fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 23))
+			d[4] = T(w&0x3fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 28))
+			d[5] = T(w>>6&0x3fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 34))
+			d[6] = T(w>>4&0x3fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 40))
+			d[7] = T(w>>2&0x3fffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 46)
+		}
 	case 47:
-		unpack47(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 5))
+			d[1] = T(w>>7&0x7fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 11))
+			d[2] = T(w>>6&0x7fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 17))
+			d[3] = T(w>>5&0x7fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 23))
+			d[4] = T(w>>4&0x7fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 29))
+			d[5] = T(w>>3&0x7fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 35))
+			d[6] = T(w>>2&0x7fffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 41))
+			d[7] = T(w>>1&0x7fffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 47)
+		}
 	case 48:
-		unpack48(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[1] = T(w&0xffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 12))
+			d[2] = T(w&0xffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 18))
+			d[3] = T(w&0xffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 24))
+			d[4] = T(w&0xffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 30))
+			d[5] = T(w&0xffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 36))
+			d[6] = T(w&0xffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 42))
+			d[7] = T(w&0xffffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 48)
+		}
 	case 49:
-		unpack49(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[1] = T(w>>1&0x1ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 12))
+			d[2] = T(w>>2&0x1ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 18))
+			d[3] = T(w>>3&0x1ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 24))
+			d[4] = T(w>>4&0x1ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 30))
+			d[5] = T(w>>5&0x1ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 36))
+			d[6] = T(w>>6&0x1ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 42))
+			d[7] = T(w>>7&0x1ffffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 49)
+		}
 	case 50:
-		unpack50(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[1] = T(w>>2&0x3ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 12))
+			d[2] = T(w>>4&0x3ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 18))
+			d[3] = T(w>>6&0x3ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 25))
+			d[4] = T(w&0x3ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 31))
+			d[5] = T(w>>2&0x3ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 37))
+			d[6] = T(w>>4&0x3ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 43))
+			d[7] = T(w>>6&0x3ffffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 50)
+		}
 	case 51:
-		unpack51(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[1] = T(w>>3&0x7ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 12))
+			d[2] = T(w>>6&0x7ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 19))
+			d[3] = T(w>>1&0x7ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 25))
+			d[4] = T(w>>4&0x7ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 31))
+			d[5] = T(w>>7&0x7ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 38))
+			d[6] = T(w>>2&0x7ffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 44))
+			d[7] = T(w>>5&0x7ffffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 51)
+		}
 	case 52:
-		unpack52(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xfffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[1] = T(w>>4&0xfffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[2] = T(w&0xfffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 19))
+			d[3] = T(w>>4&0xfffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 26))
+			d[4] = T(w&0xfffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 32))
+			d[5] = T(w>>4&0xfffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 39))
+			d[6] = T(w&0xfffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 45))
+			d[7] = T(w>>4&0xfffffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 52)
+		}
 	case 53:
-		unpack53(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[1] = T(w>>5&0x1fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[2] = T(w>>2&0x1fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 19))
+			d[3] = T(w>>7&0x1fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 26))
+			d[4] = T(w>>4&0x1fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 33))
+			d[5] = T(w>>1&0x1fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 39))
+			d[6] = T(w>>6&0x1fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 46))
+			d[7] = T(w>>3&0x1fffffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 53)
+		}
 	case 54:
-		unpack54(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x3fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[1] = T(w>>6&0x3fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[2] = T(w>>4&0x3fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 20))
+			d[3] = T(w>>2&0x3fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 27))
+			d[4] = T(w&0x3fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 33))
+			d[5] = T(w>>6&0x3fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 40))
+			d[6] = T(w>>4&0x3fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 47))
+			d[7] = T(w>>2&0x3fffffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 54)
+		}
 	case 55:
-		unpack55(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x7fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 6))
+			d[1] = T(w>>7&0x7fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 13))
+			d[2] = T(w>>6&0x7fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 20))
+			d[3] = T(w>>5&0x7fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 27))
+			d[4] = T(w>>4&0x7fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 34))
+			d[5] = T(w>>3&0x7fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 41))
+			d[6] = T(w>>2&0x7fffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 48))
+			d[7] = T(w>>1&0x7fffffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 55)
+		}
 	case 56:
-		unpack56(dst, p, base)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0xffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[1] = T(w&0xffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 14))
+			d[2] = T(w&0xffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 21))
+			d[3] = T(w&0xffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 28))
+			d[4] = T(w&0xffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 35))
+			d[5] = T(w&0xffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 42))
+			d[6] = T(w&0xffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 49))
+			d[7] = T(w&0xffffffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 56)
+		}
 	case 57:
-		unpack57(dst, p, base)
-	}
-}
-
-func unpack1[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1) + base
-		d[1] = T(w>>1&0x1) + base
-		d[2] = T(w>>2&0x1) + base
-		d[3] = T(w>>3&0x1) + base
-		d[4] = T(w>>4&0x1) + base
-		d[5] = T(w>>5&0x1) + base
-		d[6] = T(w>>6&0x1) + base
-		d[7] = T(w>>7&0x1) + base
-		dst, p = dst[8:], unsafe.Add(p, 1)
-	}
-}
-
-func unpack2[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3) + base
-		d[1] = T(w>>2&0x3) + base
-		d[2] = T(w>>4&0x3) + base
-		d[3] = T(w>>6&0x3) + base
-		d[4] = T(w>>8&0x3) + base
-		d[5] = T(w>>10&0x3) + base
-		d[6] = T(w>>12&0x3) + base
-		d[7] = T(w>>14&0x3) + base
-		dst, p = dst[8:], unsafe.Add(p, 2)
-	}
-}
-
-func unpack3[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7) + base
-		d[1] = T(w>>3&0x7) + base
-		d[2] = T(w>>6&0x7) + base
-		d[3] = T(w>>9&0x7) + base
-		d[4] = T(w>>12&0x7) + base
-		d[5] = T(w>>15&0x7) + base
-		d[6] = T(w>>18&0x7) + base
-		d[7] = T(w>>21&0x7) + base
-		dst, p = dst[8:], unsafe.Add(p, 3)
-	}
-}
-
-func unpack4[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xf) + base
-		d[1] = T(w>>4&0xf) + base
-		d[2] = T(w>>8&0xf) + base
-		d[3] = T(w>>12&0xf) + base
-		d[4] = T(w>>16&0xf) + base
-		d[5] = T(w>>20&0xf) + base
-		d[6] = T(w>>24&0xf) + base
-		d[7] = T(w>>28&0xf) + base
-		dst, p = dst[8:], unsafe.Add(p, 4)
-	}
-}
-
-func unpack5[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1f) + base
-		d[1] = T(w>>5&0x1f) + base
-		d[2] = T(w>>10&0x1f) + base
-		d[3] = T(w>>15&0x1f) + base
-		d[4] = T(w>>20&0x1f) + base
-		d[5] = T(w>>25&0x1f) + base
-		d[6] = T(w>>30&0x1f) + base
-		d[7] = T(w>>35&0x1f) + base
-		dst, p = dst[8:], unsafe.Add(p, 5)
-	}
-}
-
-func unpack6[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3f) + base
-		d[1] = T(w>>6&0x3f) + base
-		d[2] = T(w>>12&0x3f) + base
-		d[3] = T(w>>18&0x3f) + base
-		d[4] = T(w>>24&0x3f) + base
-		d[5] = T(w>>30&0x3f) + base
-		d[6] = T(w>>36&0x3f) + base
-		d[7] = T(w>>42&0x3f) + base
-		dst, p = dst[8:], unsafe.Add(p, 6)
-	}
-}
-
-func unpack7[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7f) + base
-		d[1] = T(w>>7&0x7f) + base
-		d[2] = T(w>>14&0x7f) + base
-		d[3] = T(w>>21&0x7f) + base
-		d[4] = T(w>>28&0x7f) + base
-		d[5] = T(w>>35&0x7f) + base
-		d[6] = T(w>>42&0x7f) + base
-		d[7] = T(w>>49&0x7f) + base
-		dst, p = dst[8:], unsafe.Add(p, 7)
-	}
-}
-
-func unpack8[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xff) + base
-		d[1] = T(w>>8&0xff) + base
-		d[2] = T(w>>16&0xff) + base
-		d[3] = T(w>>24&0xff) + base
-		d[4] = T(w>>32&0xff) + base
-		d[5] = T(w>>40&0xff) + base
-		d[6] = T(w>>48&0xff) + base
-		d[7] = T(w>>56&0xff) + base
-		dst, p = dst[8:], unsafe.Add(p, 8)
-	}
-}
-
-func unpack9[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1ff) + base
-		d[1] = T(w>>9&0x1ff) + base
-		d[2] = T(w>>18&0x1ff) + base
-		d[3] = T(w>>27&0x1ff) + base
-		d[4] = T(w>>36&0x1ff) + base
-		d[5] = T(w>>45&0x1ff) + base
-		d[6] = T(w>>54&0x1ff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[7] = T(w>>7&0x1ff) + base
-		dst, p = dst[8:], unsafe.Add(p, 9)
-	}
-}
-
-func unpack10[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3ff) + base
-		d[1] = T(w>>10&0x3ff) + base
-		d[2] = T(w>>20&0x3ff) + base
-		d[3] = T(w>>30&0x3ff) + base
-		d[4] = T(w>>40&0x3ff) + base
-		d[5] = T(w>>50&0x3ff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[6] = T(w>>4&0x3ff) + base
-		d[7] = T(w>>14&0x3ff) + base
-		dst, p = dst[8:], unsafe.Add(p, 10)
-	}
-}
-
-func unpack11[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7ff) + base
-		d[1] = T(w>>11&0x7ff) + base
-		d[2] = T(w>>22&0x7ff) + base
-		d[3] = T(w>>33&0x7ff) + base
-		d[4] = T(w>>44&0x7ff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[5] = T(w>>7&0x7ff) + base
-		d[6] = T(w>>18&0x7ff) + base
-		d[7] = T(w>>29&0x7ff) + base
-		dst, p = dst[8:], unsafe.Add(p, 11)
-	}
-}
-
-func unpack12[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xfff) + base
-		d[1] = T(w>>12&0xfff) + base
-		d[2] = T(w>>24&0xfff) + base
-		d[3] = T(w>>36&0xfff) + base
-		d[4] = T(w>>48&0xfff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[5] = T(w>>4&0xfff) + base
-		d[6] = T(w>>16&0xfff) + base
-		d[7] = T(w>>28&0xfff) + base
-		dst, p = dst[8:], unsafe.Add(p, 12)
-	}
-}
-
-func unpack13[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1fff) + base
-		d[1] = T(w>>13&0x1fff) + base
-		d[2] = T(w>>26&0x1fff) + base
-		d[3] = T(w>>39&0x1fff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[4] = T(w>>4&0x1fff) + base
-		d[5] = T(w>>17&0x1fff) + base
-		d[6] = T(w>>30&0x1fff) + base
-		d[7] = T(w>>43&0x1fff) + base
-		dst, p = dst[8:], unsafe.Add(p, 13)
-	}
-}
-
-func unpack14[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3fff) + base
-		d[1] = T(w>>14&0x3fff) + base
-		d[2] = T(w>>28&0x3fff) + base
-		d[3] = T(w>>42&0x3fff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[4] = T(w&0x3fff) + base
-		d[5] = T(w>>14&0x3fff) + base
-		d[6] = T(w>>28&0x3fff) + base
-		d[7] = T(w>>42&0x3fff) + base
-		dst, p = dst[8:], unsafe.Add(p, 14)
-	}
-}
-
-func unpack15[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7fff) + base
-		d[1] = T(w>>15&0x7fff) + base
-		d[2] = T(w>>30&0x7fff) + base
-		d[3] = T(w>>45&0x7fff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[4] = T(w>>4&0x7fff) + base
-		d[5] = T(w>>19&0x7fff) + base
-		d[6] = T(w>>34&0x7fff) + base
-		d[7] = T(w>>49&0x7fff) + base
-		dst, p = dst[8:], unsafe.Add(p, 15)
-	}
-}
-
-func unpack16[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xffff) + base
-		d[1] = T(w>>16&0xffff) + base
-		d[2] = T(w>>32&0xffff) + base
-		d[3] = T(w>>48&0xffff) + base
-		w = *(*uint64)(unsafe.Add(p, 8))
-		d[4] = T(w&0xffff) + base
-		d[5] = T(w>>16&0xffff) + base
-		d[6] = T(w>>32&0xffff) + base
-		d[7] = T(w>>48&0xffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 16)
-	}
-}
-
-func unpack17[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1ffff) + base
-		d[1] = T(w>>17&0x1ffff) + base
-		d[2] = T(w>>34&0x1ffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[3] = T(w>>3&0x1ffff) + base
-		d[4] = T(w>>20&0x1ffff) + base
-		d[5] = T(w>>37&0x1ffff) + base
-		w = *(*uint64)(unsafe.Add(p, 12))
-		d[6] = T(w>>6&0x1ffff) + base
-		d[7] = T(w>>23&0x1ffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 17)
-	}
-}
-
-func unpack18[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3ffff) + base
-		d[1] = T(w>>18&0x3ffff) + base
-		d[2] = T(w>>36&0x3ffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[3] = T(w>>6&0x3ffff) + base
-		d[4] = T(w>>24&0x3ffff) + base
-		d[5] = T(w>>42&0x3ffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[6] = T(w>>4&0x3ffff) + base
-		d[7] = T(w>>22&0x3ffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 18)
-	}
-}
-
-func unpack19[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7ffff) + base
-		d[1] = T(w>>19&0x7ffff) + base
-		d[2] = T(w>>38&0x7ffff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[3] = T(w>>1&0x7ffff) + base
-		d[4] = T(w>>20&0x7ffff) + base
-		d[5] = T(w>>39&0x7ffff) + base
-		w = *(*uint64)(unsafe.Add(p, 14))
-		d[6] = T(w>>2&0x7ffff) + base
-		d[7] = T(w>>21&0x7ffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 19)
-	}
-}
-
-func unpack20[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xfffff) + base
-		d[1] = T(w>>20&0xfffff) + base
-		d[2] = T(w>>40&0xfffff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[3] = T(w>>4&0xfffff) + base
-		d[4] = T(w>>24&0xfffff) + base
-		d[5] = T(w>>44&0xfffff) + base
-		w = *(*uint64)(unsafe.Add(p, 15))
-		d[6] = T(w&0xfffff) + base
-		d[7] = T(w>>20&0xfffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 20)
-	}
-}
-
-func unpack21[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1fffff) + base
-		d[1] = T(w>>21&0x1fffff) + base
-		d[2] = T(w>>42&0x1fffff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[3] = T(w>>7&0x1fffff) + base
-		d[4] = T(w>>28&0x1fffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[5] = T(w>>1&0x1fffff) + base
-		d[6] = T(w>>22&0x1fffff) + base
-		d[7] = T(w>>43&0x1fffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 21)
-	}
-}
-
-func unpack22[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3fffff) + base
-		d[1] = T(w>>22&0x3fffff) + base
-		w = *(*uint64)(unsafe.Add(p, 5))
-		d[2] = T(w>>4&0x3fffff) + base
-		d[3] = T(w>>26&0x3fffff) + base
-		w = *(*uint64)(unsafe.Add(p, 11))
-		d[4] = T(w&0x3fffff) + base
-		d[5] = T(w>>22&0x3fffff) + base
-		w = *(*uint64)(unsafe.Add(p, 16))
-		d[6] = T(w>>4&0x3fffff) + base
-		d[7] = T(w>>26&0x3fffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 22)
-	}
-}
-
-func unpack23[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7fffff) + base
-		d[1] = T(w>>23&0x7fffff) + base
-		w = *(*uint64)(unsafe.Add(p, 5))
-		d[2] = T(w>>6&0x7fffff) + base
-		d[3] = T(w>>29&0x7fffff) + base
-		w = *(*uint64)(unsafe.Add(p, 11))
-		d[4] = T(w>>4&0x7fffff) + base
-		d[5] = T(w>>27&0x7fffff) + base
-		w = *(*uint64)(unsafe.Add(p, 17))
-		d[6] = T(w>>2&0x7fffff) + base
-		d[7] = T(w>>25&0x7fffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 23)
-	}
-}
-
-func unpack24[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xffffff) + base
-		d[1] = T(w>>24&0xffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[2] = T(w&0xffffff) + base
-		d[3] = T(w>>24&0xffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 12))
-		d[4] = T(w&0xffffff) + base
-		d[5] = T(w>>24&0xffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 18))
-		d[6] = T(w&0xffffff) + base
-		d[7] = T(w>>24&0xffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 24)
-	}
-}
-
-func unpack25[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1ffffff) + base
-		d[1] = T(w>>25&0x1ffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[2] = T(w>>2&0x1ffffff) + base
-		d[3] = T(w>>27&0x1ffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 12))
-		d[4] = T(w>>4&0x1ffffff) + base
-		d[5] = T(w>>29&0x1ffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 18))
-		d[6] = T(w>>6&0x1ffffff) + base
-		d[7] = T(w>>31&0x1ffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 25)
-	}
-}
-
-func unpack26[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3ffffff) + base
-		d[1] = T(w>>26&0x3ffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[2] = T(w>>4&0x3ffffff) + base
-		d[3] = T(w>>30&0x3ffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[4] = T(w&0x3ffffff) + base
-		d[5] = T(w>>26&0x3ffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 19))
-		d[6] = T(w>>4&0x3ffffff) + base
-		d[7] = T(w>>30&0x3ffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 26)
-	}
-}
-
-func unpack27[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7ffffff) + base
-		d[1] = T(w>>27&0x7ffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[2] = T(w>>6&0x7ffffff) + base
-		d[3] = T(w>>33&0x7ffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[4] = T(w>>4&0x7ffffff) + base
-		d[5] = T(w>>31&0x7ffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 20))
-		d[6] = T(w>>2&0x7ffffff) + base
-		d[7] = T(w>>29&0x7ffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 27)
-	}
-}
-
-func unpack28[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xfffffff) + base
-		d[1] = T(w>>28&0xfffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[2] = T(w&0xfffffff) + base
-		d[3] = T(w>>28&0xfffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 14))
-		d[4] = T(w&0xfffffff) + base
-		d[5] = T(w>>28&0xfffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 21))
-		d[6] = T(w&0xfffffff) + base
-		d[7] = T(w>>28&0xfffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 28)
-	}
-}
-
-func unpack29[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1fffffff) + base
-		d[1] = T(w>>29&0x1fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[2] = T(w>>2&0x1fffffff) + base
-		d[3] = T(w>>31&0x1fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 14))
-		d[4] = T(w>>4&0x1fffffff) + base
-		d[5] = T(w>>33&0x1fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 21))
-		d[6] = T(w>>6&0x1fffffff) + base
-		d[7] = T(w>>35&0x1fffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 29)
-	}
-}
-
-func unpack30[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3fffffff) + base
-		d[1] = T(w>>30&0x3fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[2] = T(w>>4&0x3fffffff) + base
-		d[3] = T(w>>34&0x3fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 15))
-		d[4] = T(w&0x3fffffff) + base
-		d[5] = T(w>>30&0x3fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 22))
-		d[6] = T(w>>4&0x3fffffff) + base
-		d[7] = T(w>>34&0x3fffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 30)
-	}
-}
-
-func unpack31[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7fffffff) + base
-		d[1] = T(w>>31&0x7fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[2] = T(w>>6&0x7fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 11))
-		d[3] = T(w>>5&0x7fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 15))
-		d[4] = T(w>>4&0x7fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 19))
-		d[5] = T(w>>3&0x7fffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 23))
-		d[6] = T(w>>2&0x7fffffff) + base
-		d[7] = T(w>>33&0x7fffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 31)
-	}
-}
-
-func unpack32[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xffffffff) + base
-		d[1] = T(w>>32&0xffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 8))
-		d[2] = T(w&0xffffffff) + base
-		d[3] = T(w>>32&0xffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 16))
-		d[4] = T(w&0xffffffff) + base
-		d[5] = T(w>>32&0xffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 24))
-		d[6] = T(w&0xffffffff) + base
-		d[7] = T(w>>32&0xffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 32)
-	}
-}
-
-func unpack33[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 4))
-		d[1] = T(w>>1&0x1ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 8))
-		d[2] = T(w>>2&0x1ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 12))
-		d[3] = T(w>>3&0x1ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 16))
-		d[4] = T(w>>4&0x1ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 20))
-		d[5] = T(w>>5&0x1ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 24))
-		d[6] = T(w>>6&0x1ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 28))
-		d[7] = T(w>>7&0x1ffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 33)
-	}
-}
-
-func unpack34[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 4))
-		d[1] = T(w>>2&0x3ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 8))
-		d[2] = T(w>>4&0x3ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 12))
-		d[3] = T(w>>6&0x3ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 17))
-		d[4] = T(w&0x3ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 21))
-		d[5] = T(w>>2&0x3ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 25))
-		d[6] = T(w>>4&0x3ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 29))
-		d[7] = T(w>>6&0x3ffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 34)
-	}
-}
-
-func unpack35[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 4))
-		d[1] = T(w>>3&0x7ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 8))
-		d[2] = T(w>>6&0x7ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[3] = T(w>>1&0x7ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 17))
-		d[4] = T(w>>4&0x7ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 21))
-		d[5] = T(w>>7&0x7ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 26))
-		d[6] = T(w>>2&0x7ffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 30))
-		d[7] = T(w>>5&0x7ffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 35)
-	}
-}
-
-func unpack36[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xfffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 4))
-		d[1] = T(w>>4&0xfffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 9))
-		d[2] = T(w&0xfffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[3] = T(w>>4&0xfffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 18))
-		d[4] = T(w&0xfffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 22))
-		d[5] = T(w>>4&0xfffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 27))
-		d[6] = T(w&0xfffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 31))
-		d[7] = T(w>>4&0xfffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 36)
-	}
-}
-
-func unpack37[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 4))
-		d[1] = T(w>>5&0x1fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 9))
-		d[2] = T(w>>2&0x1fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[3] = T(w>>7&0x1fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 18))
-		d[4] = T(w>>4&0x1fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 23))
-		d[5] = T(w>>1&0x1fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 27))
-		d[6] = T(w>>6&0x1fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 32))
-		d[7] = T(w>>3&0x1fffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 37)
-	}
-}
-
-func unpack38[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 4))
-		d[1] = T(w>>6&0x3fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 9))
-		d[2] = T(w>>4&0x3fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 14))
-		d[3] = T(w>>2&0x3fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 19))
-		d[4] = T(w&0x3fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 23))
-		d[5] = T(w>>6&0x3fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 28))
-		d[6] = T(w>>4&0x3fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 33))
-		d[7] = T(w>>2&0x3fffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 38)
-	}
-}
-
-func unpack39[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 4))
-		d[1] = T(w>>7&0x7fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 9))
-		d[2] = T(w>>6&0x7fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 14))
-		d[3] = T(w>>5&0x7fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 19))
-		d[4] = T(w>>4&0x7fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 24))
-		d[5] = T(w>>3&0x7fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 29))
-		d[6] = T(w>>2&0x7fffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 34))
-		d[7] = T(w>>1&0x7fffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 39)
-	}
-}
-
-func unpack40[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 5))
-		d[1] = T(w&0xffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 10))
-		d[2] = T(w&0xffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 15))
-		d[3] = T(w&0xffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 20))
-		d[4] = T(w&0xffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 25))
-		d[5] = T(w&0xffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 30))
-		d[6] = T(w&0xffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 35))
-		d[7] = T(w&0xffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 40)
-	}
-}
-
-func unpack41[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 5))
-		d[1] = T(w>>1&0x1ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 10))
-		d[2] = T(w>>2&0x1ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 15))
-		d[3] = T(w>>3&0x1ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 20))
-		d[4] = T(w>>4&0x1ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 25))
-		d[5] = T(w>>5&0x1ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 30))
-		d[6] = T(w>>6&0x1ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 35))
-		d[7] = T(w>>7&0x1ffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 41)
-	}
-}
-
-func unpack42[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 5))
-		d[1] = T(w>>2&0x3ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 10))
-		d[2] = T(w>>4&0x3ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 15))
-		d[3] = T(w>>6&0x3ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 21))
-		d[4] = T(w&0x3ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 26))
-		d[5] = T(w>>2&0x3ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 31))
-		d[6] = T(w>>4&0x3ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 36))
-		d[7] = T(w>>6&0x3ffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 42)
-	}
-}
-
-func unpack43[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 5))
-		d[1] = T(w>>3&0x7ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 10))
-		d[2] = T(w>>6&0x7ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 16))
-		d[3] = T(w>>1&0x7ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 21))
-		d[4] = T(w>>4&0x7ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 26))
-		d[5] = T(w>>7&0x7ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 32))
-		d[6] = T(w>>2&0x7ffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 37))
-		d[7] = T(w>>5&0x7ffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 43)
-	}
-}
-
-func unpack44[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xfffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 5))
-		d[1] = T(w>>4&0xfffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 11))
-		d[2] = T(w&0xfffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 16))
-		d[3] = T(w>>4&0xfffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 22))
-		d[4] = T(w&0xfffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 27))
-		d[5] = T(w>>4&0xfffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 33))
-		d[6] = T(w&0xfffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 38))
-		d[7] = T(w>>4&0xfffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 44)
-	}
-}
-
-func unpack45[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 5))
-		d[1] = T(w>>5&0x1fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 11))
-		d[2] = T(w>>2&0x1fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 16))
-		d[3] = T(w>>7&0x1fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 22))
-		d[4] = T(w>>4&0x1fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 28))
-		d[5] = T(w>>1&0x1fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 33))
-		d[6] = T(w>>6&0x1fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 39))
-		d[7] = T(w>>3&0x1fffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 45)
-	}
-}
-
-func unpack46[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 5))
-		d[1] = T(w>>6&0x3fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 11))
-		d[2] = T(w>>4&0x3fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 17))
-		d[3] = T(w>>2&0x3fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 23))
-		d[4] = T(w&0x3fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 28))
-		d[5] = T(w>>6&0x3fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 34))
-		d[6] = T(w>>4&0x3fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 40))
-		d[7] = T(w>>2&0x3fffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 46)
-	}
-}
-
-func unpack47[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 5))
-		d[1] = T(w>>7&0x7fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 11))
-		d[2] = T(w>>6&0x7fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 17))
-		d[3] = T(w>>5&0x7fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 23))
-		d[4] = T(w>>4&0x7fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 29))
-		d[5] = T(w>>3&0x7fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 35))
-		d[6] = T(w>>2&0x7fffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 41))
-		d[7] = T(w>>1&0x7fffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 47)
-	}
-}
-
-func unpack48[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[1] = T(w&0xffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 12))
-		d[2] = T(w&0xffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 18))
-		d[3] = T(w&0xffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 24))
-		d[4] = T(w&0xffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 30))
-		d[5] = T(w&0xffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 36))
-		d[6] = T(w&0xffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 42))
-		d[7] = T(w&0xffffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 48)
-	}
-}
-
-func unpack49[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[1] = T(w>>1&0x1ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 12))
-		d[2] = T(w>>2&0x1ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 18))
-		d[3] = T(w>>3&0x1ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 24))
-		d[4] = T(w>>4&0x1ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 30))
-		d[5] = T(w>>5&0x1ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 36))
-		d[6] = T(w>>6&0x1ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 42))
-		d[7] = T(w>>7&0x1ffffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 49)
-	}
-}
-
-func unpack50[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[1] = T(w>>2&0x3ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 12))
-		d[2] = T(w>>4&0x3ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 18))
-		d[3] = T(w>>6&0x3ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 25))
-		d[4] = T(w&0x3ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 31))
-		d[5] = T(w>>2&0x3ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 37))
-		d[6] = T(w>>4&0x3ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 43))
-		d[7] = T(w>>6&0x3ffffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 50)
-	}
-}
-
-func unpack51[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[1] = T(w>>3&0x7ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 12))
-		d[2] = T(w>>6&0x7ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 19))
-		d[3] = T(w>>1&0x7ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 25))
-		d[4] = T(w>>4&0x7ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 31))
-		d[5] = T(w>>7&0x7ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 38))
-		d[6] = T(w>>2&0x7ffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 44))
-		d[7] = T(w>>5&0x7ffffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 51)
-	}
-}
-
-func unpack52[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xfffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[1] = T(w>>4&0xfffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[2] = T(w&0xfffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 19))
-		d[3] = T(w>>4&0xfffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 26))
-		d[4] = T(w&0xfffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 32))
-		d[5] = T(w>>4&0xfffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 39))
-		d[6] = T(w&0xfffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 45))
-		d[7] = T(w>>4&0xfffffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 52)
-	}
-}
-
-func unpack53[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[1] = T(w>>5&0x1fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[2] = T(w>>2&0x1fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 19))
-		d[3] = T(w>>7&0x1fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 26))
-		d[4] = T(w>>4&0x1fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 33))
-		d[5] = T(w>>1&0x1fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 39))
-		d[6] = T(w>>6&0x1fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 46))
-		d[7] = T(w>>3&0x1fffffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 53)
-	}
-}
-
-func unpack54[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x3fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[1] = T(w>>6&0x3fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[2] = T(w>>4&0x3fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 20))
-		d[3] = T(w>>2&0x3fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 27))
-		d[4] = T(w&0x3fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 33))
-		d[5] = T(w>>6&0x3fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 40))
-		d[6] = T(w>>4&0x3fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 47))
-		d[7] = T(w>>2&0x3fffffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 54)
-	}
-}
-
-func unpack55[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x7fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 6))
-		d[1] = T(w>>7&0x7fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 13))
-		d[2] = T(w>>6&0x7fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 20))
-		d[3] = T(w>>5&0x7fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 27))
-		d[4] = T(w>>4&0x7fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 34))
-		d[5] = T(w>>3&0x7fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 41))
-		d[6] = T(w>>2&0x7fffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 48))
-		d[7] = T(w>>1&0x7fffffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 55)
-	}
-}
-
-func unpack56[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0xffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[1] = T(w&0xffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 14))
-		d[2] = T(w&0xffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 21))
-		d[3] = T(w&0xffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 28))
-		d[4] = T(w&0xffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 35))
-		d[5] = T(w&0xffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 42))
-		d[6] = T(w&0xffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 49))
-		d[7] = T(w&0xffffffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 56)
-	}
-}
-
-func unpack57[T Word](dst []T, p unsafe.Pointer, base T) {
-	for len(dst) >= 8 {
-		d := (*[8]T)(dst)
-		w := *(*uint64)(p)
-		d[0] = T(w&0x1ffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 7))
-		d[1] = T(w>>1&0x1ffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 14))
-		d[2] = T(w>>2&0x1ffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 21))
-		d[3] = T(w>>3&0x1ffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 28))
-		d[4] = T(w>>4&0x1ffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 35))
-		d[5] = T(w>>5&0x1ffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 42))
-		d[6] = T(w>>6&0x1ffffffffffffff) + base
-		w = *(*uint64)(unsafe.Add(p, 49))
-		d[7] = T(w>>7&0x1ffffffffffffff) + base
-		dst, p = dst[8:], unsafe.Add(p, 57)
+		for len(dst) >= 8 {
+			d := (*[8]T)(dst)
+			w := *(*uint64)(p)
+			d[0] = T(w&0x1ffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 7))
+			d[1] = T(w>>1&0x1ffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 14))
+			d[2] = T(w>>2&0x1ffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 21))
+			d[3] = T(w>>3&0x1ffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 28))
+			d[4] = T(w>>4&0x1ffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 35))
+			d[5] = T(w>>5&0x1ffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 42))
+			d[6] = T(w>>6&0x1ffffffffffffff) + base
+			w = *(*uint64)(unsafe.Add(p, 49))
+			d[7] = T(w>>7&0x1ffffffffffffff) + base
+			dst, p = dst[8:], unsafe.Add(p, 57)
+		}
 	}
 }

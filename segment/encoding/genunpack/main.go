@@ -39,11 +39,7 @@ func unpackGroups[T Word](dst []T, p unsafe.Pointer, base T, width int) {
 	switch width {
 `)
 	for w := 1; w <= maxWidth; w++ {
-		fmt.Fprintf(&b, "case %d:\nunpack%d(dst, p, base)\n", w, w)
-	}
-	fmt.Fprint(&b, "}\n}\n")
-	for w := 1; w <= maxWidth; w++ {
-		fmt.Fprintf(&b, "\nfunc unpack%d[T Word](dst []T, p unsafe.Pointer, base T) {\nfor len(dst) >= 8 {\nd := (*[8]T)(dst)\n", w)
+		fmt.Fprintf(&b, "case %d:\nfor len(dst) >= 8 {\nd := (*[8]T)(dst)\n", w)
 		loaded, words := -1, 0
 		for i := range 8 {
 			bit := i * w
@@ -66,7 +62,8 @@ func unpackGroups[T Word](dst []T, p unsafe.Pointer, base T, width int) {
 			}
 			fmt.Fprintf(&b, "d[%d] = T(%s&%#x) + base\n", i, value, uint64(1)<<w-1)
 		}
-		fmt.Fprintf(&b, "dst, p = dst[8:], unsafe.Add(p, %d)\n}\n}\n", w)
+		fmt.Fprintf(&b, "dst, p = dst[8:], unsafe.Add(p, %d)\n}\n", w)
 	}
+	fmt.Fprint(&b, "}\n}\n")
 	return format.Source(b.Bytes())
 }
