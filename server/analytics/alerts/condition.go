@@ -13,7 +13,7 @@ import (
 type Condition struct {
 	Type string `json:"type"` // above, below, rise, fall or unusual
 	// Value is the limit for above and below. For rise and fall it is the change as a share of the earlier value: 0.3
-	// is 30 %.
+	// is 30 %. A change of exactly that share counts, and so does any change from 0.
 	Value float64 `json:"value,omitzero"`
 	// Compare is what rise and fall compare with: the same time a "day" or a "week" earlier. The default is a week.
 	Compare string `json:"compare,omitzero"`
@@ -71,22 +71,32 @@ func (c Condition) read(m Measure, at valueAt, end time.Time) (reading, error) {
 	}
 	switch c.Type {
 	case "above":
-		r.Met = r.Value > c.Value
+		r.Met = exceeds(r.Value, c.Value)
 	case "below":
-		r.Met = r.Value < c.Value
+		r.Met = exceeds(c.Value, r.Value)
 	case "rise", "fall":
 		before, err := at(end.In(m.Location()).AddDate(0, 0, -c.days()))
-		if err != nil || !(before > 0) {
+		if err != nil || math.IsNaN(before) {
 			return r, err
 		}
 		r.Low, r.High = before, before
-		change := r.Value/before - 1
-		r.Met = c.Type == "rise" && change >= c.Value || c.Type == "fall" && change <= -c.Value
+		now := r.Value
+		if c.Type == "fall" {
+			now, before = -now, -before
+		}
+		r.Met = exceeds(now, before) && !exceeds(before+c.Value*math.Abs(before), now) // any change from 0 is large enough
 	case "unusual":
 		r.Low, r.High, err = usual(m, at, end)
-		r.Met = r.Value < r.Low || r.Value > r.High
+		r.Met = exceeds(r.Low, r.Value) || exceeds(r.Value, r.High)
 	}
 	return r, err
+}
+
+// exceeds reports whether a is greater than b by more than rounding can explain: 0.1 + 0.2 is not above 0.3, and 12 is not below
+// 10 * 1.2.
+func exceeds(a, b float64) bool {
+	const rounding = 1e-13
+	return a-b > rounding*max(math.Abs(a), math.Abs(b))
 }
 
 const (
@@ -177,6 +187,9 @@ func (c Condition) describe(r reading) string {
 		direction := "more"
 		if c.Type == "fall" {
 			direction = "less"
+		}
+		if r.Low == 0 {
+			return fmt.Sprintf("%s. At the same time the %s before, it was 0.", value, when)
 		}
 		return fmt.Sprintf("%s, %.0f%% %s than at the same time the %s before (%s).",
 			value, 100*math.Abs(r.Value/r.Low-1), direction, when, formatValue(r.Low))

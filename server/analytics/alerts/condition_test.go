@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"gonum.org/v1/gonum/stat/distuv"
+
+	"spoor/engine/query/parser"
 )
 
 // fakeMeasure has a value for every window, and for every group if there are any.
@@ -83,7 +85,14 @@ func TestConditionsCompareTheValueWithItsLimitOrItsPast(t *testing.T) {
 		{Condition{Type: "fall", Value: 0.5}, 50, 100, true, "The value is 50, 50% less than at the same time the week before (100).", ""},
 		{Condition{Type: "fall", Value: 0.5}, 51, 100, false, "", "The value is 51, which is normal again."},
 		{Condition{Type: "rise", Value: 1}, 200, 100, true, "The value is 200, 100% more than at the same time the week before (100).", ""},
-		{Condition{Type: "rise", Value: 1}, 200, 0, false, "", ""}, // no change can be said of nothing
+		{Condition{Type: "rise", Value: 1}, 500, 0, true, "The value is 500. At the same time the week before, it was 0.", ""},
+		{Condition{Type: "rise", Value: 1}, 0, 0, false, "", ""},
+		{Condition{Type: "fall", Value: 1}, 0, 0, false, "", ""},
+		{Condition{Type: "fall", Value: 0.1}, 5, 0, false, "", ""},
+		{Condition{Type: "fall", Value: 0.1}, -5, 0, true, "The value is -5. At the same time the week before, it was 0.", ""},
+		{Condition{Type: "fall", Value: 0.5}, -15, -10, true, "The value is -15, 50% less than at the same time the week before (-10).", ""},
+		{Condition{Type: "rise", Value: 0.5}, -5, -10, true, "The value is -5, 50% more than at the same time the week before (-10).", ""},
+		{Condition{Type: "rise", Value: 0.5}, -15, -10, false, "", ""},
 		{Condition{Type: "rise", Value: 1}, 200, none, false, "", ""},
 	} {
 		require.NoError(t, c.condition.check())
@@ -172,4 +181,30 @@ func TestNothingIsUnusualWithoutThreeWeeksOfHistory(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, weeks >= 3, r.Met, "%d weeks", weeks)
 	}
+}
+
+func TestAChangeOfExactlyTheThresholdFiresAndOneLessDoesNot(t *testing.T) {
+	end := time.Date(2026, 5, 20, 0, 0, 0, 0, time.UTC)
+	fires := func(c Condition, before, now float64) bool {
+		r, err := c.read(measure{query: &parser.Query{TZ: "UTC"}}, func(at time.Time) (float64, error) {
+			if at.Equal(end) {
+				return now, nil
+			}
+			return before, nil
+		}, end)
+		require.NoError(t, err)
+		return r.Met
+	}
+	for percent := 1; percent <= 100; percent++ {
+		for _, hundreds := range []int{1, 3, 7, 1000, 123456789} {
+			before, change, share := float64(100*hundreds), float64(percent*hundreds), float64(percent)/100
+			require.True(t, fires(Condition{Type: "rise", Value: share}, before, before+change), "%v by %d%%", before, percent)
+			require.False(t, fires(Condition{Type: "rise", Value: share}, before, before+change-1), "%v by %d%%", before, percent)
+			require.True(t, fires(Condition{Type: "fall", Value: share}, before, before-change), "%v by %d%%", before, percent)
+			require.False(t, fires(Condition{Type: "fall", Value: share}, before, before-change+1), "%v by %d%%", before, percent)
+		}
+	}
+	tenth := 0.1
+	require.False(t, fires(Condition{Type: "above", Value: 0.3}, 0, tenth+tenth+tenth))
+	require.False(t, fires(Condition{Type: "below", Value: 0.8}, 0, tenth+0.7))
 }
