@@ -18,7 +18,7 @@ func (e *Engine) Persons(ctx context.Context, q *parser.Query, at ResultCell) (*
 	if q.Kind == parser.KindFunnel {
 		plain := *q
 		plain.Every = parser.Interval{} // it does not change who is in a step
-		if at.Group == nil {
+		if at.Group == nil && !at.Other {
 			plain.By = nil
 		}
 		q = &plain

@@ -137,7 +137,7 @@ func queryOptions(ctx *fasthttp.RequestCtx) Options {
 // postPersons lists the persons behind one number in the result of the query in the body.
 //
 // In a funnel, the URL parameter step names the step that they completed; with lost=1 they did not
-// complete the next one. group is the group as a JSON array. In a retention query, cohort and column
+// complete the next one. group is the group as a JSON array, and other=1 the group of all others. In a retention query, cohort and column
 // name the number.
 func (a *API) postPersons(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	text, _, err := ReadRequest(a.env.HTTP, ctx, to)
@@ -145,7 +145,7 @@ func (a *API) postPersons(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 		return err
 	}
 	args := ctx.QueryArgs()
-	at := query.ResultCell{Lost: args.GetBool("lost"), Limit: 100, Column: -1, After: string(args.Peek("after"))}
+	at := query.ResultCell{Lost: args.GetBool("lost"), Other: args.GetBool("other"), Limit: 100, Column: -1, After: string(args.Peek("after"))}
 	for _, parameter := range []struct {
 		name  string
 		value *int

@@ -771,6 +771,7 @@ paths:
         - {name: step, in: query, description: "Funnel step, from 1.", schema: {type: integer, minimum: 1}}
         - {name: lost, in: query, description: "1 lists those who did not reach the next required step.", schema: {type: string}}
         - {name: group, in: query, description: Key of a funnel's group., schema: {type: string, examples: ['["mobile"]']}}
+        - {name: other, in: query, description: "1 lists the funnel's group of all others, which has no key of its own.", schema: {type: string}}
         - {name: cohort, in: query, description: "Retention cohort, from 0.", schema: {type: integer, minimum: 0}}
         - {name: column, in: query, description: "Retention column, from 0. The default is the whole cohort.", schema: {type: integer, minimum: 0}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}

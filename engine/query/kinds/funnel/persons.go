@@ -1,8 +1,8 @@
 package funnel
 
 import (
-	"bytes"
 	"encoding/json"
+	"slices"
 
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/result"
@@ -20,10 +20,13 @@ func Persons(src *source.Source, at result.Cell) (*source.CellPersons, error) {
 	if at.Step < 1 || at.Step > len(f.Steps) || at.Lost && at.Step == len(f.Steps) {
 		return nil, result.Errorf(result.ErrCell, "the funnel has %d steps, and nobody drops off after the last one", len(f.Steps))
 	}
+	if at.Other && len(x.Query.By) == 0 {
+		return nil, result.Errorf(result.ErrCell, "the funnel has no breakdown, so there is no group for all others")
+	}
 	if at.Group != nil && len(at.Group) != len(x.Query.By) {
 		return nil, result.Errorf(result.ErrCell, "expected %d values for the group, one for each field of the breakdown", len(x.Query.By))
 	}
-	group, err := json.Marshal(at.Group)
+	keys, err := x.keysOf(at)
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +37,7 @@ func Persons(src *source.Source, at result.Cell) (*source.CellPersons, error) {
 	found := make([]*source.CellPersons, len(ranges))
 	err = x.Parallel(ranges, func(i int, w *scan.Worker) error {
 		found[i] = x.CellPersons(at)
-		cell := &cell{CellPersons: found[i], at: at, group: group, x: x, groups: scan.NewTuples(len(x.Query.By))}
+		cell := &cell{CellPersons: found[i], at: at, keys: keys, x: x, groups: scan.NewTuples(len(x.Query.By))}
 		return x.sweepAndWalk(w,
 			func(only scan.Bits) error { return cell.sweep(w, only) },
 			func(only scan.Bits) error { return cell.walk(w, only) })
@@ -49,11 +52,33 @@ func Persons(src *source.Source, at result.Cell) (*source.CellPersons, error) {
 	return sum, err
 }
 
+// keysOf returns the key of a cell's group as JSON or, for "other", the keys of all listed groups.
+func (x *plan) keysOf(at result.Cell) (map[string]bool, error) {
+	groups := []Group{{Key: at.Group}}
+	if at.Other {
+		whole, err := x.Partial()
+		if err != nil {
+			return nil, err
+		}
+		a, _ := x.Finish(whole) // it has no error
+		groups = slices.DeleteFunc(a.Groups, func(g Group) bool { return g.Other })
+	}
+	keys := map[string]bool{}
+	for _, g := range groups {
+		key, err := json.Marshal(g.Key)
+		if err != nil {
+			return nil, err
+		}
+		keys[string(key)] = true
+	}
+	return keys, nil
+}
+
 // cell finds the persons of a step in one range of persons.
 type cell struct {
 	*source.CellPersons
 	at     result.Cell
-	group  []byte // at.Group as JSON
+	keys   map[string]bool // see keysOf
 	x      *plan
 	groups *scan.Tuples
 	wanted []bool // by number in groups
@@ -77,13 +102,13 @@ func (c *cell) walk(w *scan.Worker, only scan.Bits) error {
 }
 
 func (c *cell) addIfInGroup(person, group uint32) {
-	if c.at.Group == nil {
+	if c.at.Group == nil && !c.at.Other {
 		c.Add(person)
 		return
 	}
 	for next := len(c.wanted); next <= int(group); next++ {
 		key, err := json.Marshal(c.groups.Values(uint32(next)))
-		c.wanted = append(c.wanted, err == nil && bytes.Equal(key, c.group)) // what has no JSON cannot be asked for
+		c.wanted = append(c.wanted, (err == nil && c.keys[string(key)]) != c.at.Other) // what has no JSON cannot be asked for
 	}
 	if c.wanted[group] {
 		c.Add(person)
