@@ -231,3 +231,36 @@ func TestAPlanSaysWhatAnExperimentCanShow(t *testing.T) {
 	require.Equal(t, 200, r.status, "%s", r.body)
 	require.Contains(t, string(r.body), `"mean":`)
 }
+
+func TestChangingTheSplitIsNoSampleRatioMismatch(t *testing.T) {
+	var c clock
+	n := start(t, server.Options{Now: c.now})
+	assign := func(from, to, on int) {
+		rule := `{"experiment":%q,"onUse":%t,"split":[{"variant":"on","percent":%d},{"variant":"off","percent":%d}]}`
+		n.putFlag("a", `{"rules":[`+fmt.Sprintf(rule, "a", false, on, 100-on)+`]}`)
+		n.putFlag("b", `{"rules":[`+fmt.Sprintf(rule, "b", true, on, 100-on)+`]}`)
+		for i := from; i < to; i++ {
+			n.must(200, "POST", "/ofrep/v1/evaluate/flags", fmt.Sprintf(`{"context":{"targetingKey":"u%d"}}`, i))
+		}
+	}
+	pValue := func(experiment, clauses string) float64 {
+		const text = `experiment variant exposure experiment_viewed[experiment = %q] goal buy split "on" 50, "off" 50 %s`
+		result := n.post("/api/query", fmt.Sprintf(text, experiment, clauses)).json(t)
+		require.NotNil(t, result["srm_p_value"], "%v", result)
+		return result["srm_p_value"].(float64)
+	}
+	c.set("10:00:00")
+	c.pass(-24 * time.Hour)
+	assign(0, 150, 90)
+	c.pass(24 * time.Hour)
+	assign(0, 300, 50) // the first 150 come back
+	for i := range 300 {
+		variant := strings.Fields(n.evaluate("b", fmt.Sprintf(`{"targetingKey":"u%d"}`, i)))[0]
+		n.must(200, "POST", "/api/events", fmt.Sprintf(`{"userId":"u%d","eventName":"experiment_viewed","timestamp":%q,"properties":{"experiment":"c","variant":%q}}`,
+			i, c.now().Format(time.RFC3339), variant))
+	}
+	require.Greater(t, pValue("a", "last 7d"), 0.01)
+	require.Greater(t, pValue("a", "today"), 0.01, "those who come back keep the split that assigned them")
+	require.Less(t, pValue("c", "last 7d"), 1e-6, "the exposures that an app sends record nothing")
+	require.Greater(t, pValue("c", `by user."$experiment/b/split" last 7d`), 0.01)
+}

@@ -20,7 +20,8 @@ func cacheKey(x *source.Source, depends parser.Dependencies) string {
 	if x.Least > 0 {
 		text += fmt.Sprintf("\nat least %d persons", x.Least)
 	}
-	if depends&parser.OnCohorts != 0 { // its time range moves
+	isRolling := x.Query.Trend != nil && x.Query.Trend.LongestWindow() > 0 && x.To >= x.Now.UnixMicro()
+	if depends&parser.OnCohorts != 0 || isRolling { // the time range of a cohort moves, and so does the current window
 		text += x.Now.Format("\n2006-01-02T15:04")
 	}
 	all := depends&(parser.OnNames|parser.OnTraits|parser.OnCohorts|parser.OnPersonValues) != 0

@@ -2,6 +2,7 @@ package query
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"spoor/engine"
@@ -15,6 +16,8 @@ type Split struct {
 	Query        *parser.Query
 	Now          time.Time // for `last 7d` and other relative times
 	LeastPersons int       // as in Options
+	// FirstRound has all partial results so far, after Finish has returned kinds.ErrSecondRound.
+	FirstRound [][]byte
 }
 
 // Partial returns the serialized partial result for a range of persons. Persons are numbered from 0 to view.Identity.Persons().
@@ -23,7 +26,7 @@ func (e *Engine) Partial(ctx context.Context, view *engine.View, s Split, person
 	x.Least = s.LeastPersons
 	x.Restrict(persons)
 	defer e.begin(x, "")()
-	return kindsOf[s.Query.Kind].Partial(x)
+	return kindsOf[s.Query.Kind].Partial(x, s.FirstRound)
 }
 
 // Finish merges partial results that cover each person once. The result is that of Run, but its statistics count only the
@@ -32,7 +35,7 @@ func (e *Engine) Finish(ctx context.Context, view *engine.View, s Split, partial
 	start := time.Now()
 	x := e.shared.Open(ctx, s.Query, view, s.Now)
 	x.Least = s.LeastPersons
-	a, err := kindsOf[s.Query.Kind].Finish(x, partials)
+	a, err := kindsOf[s.Query.Kind].Finish(x, slices.Concat(s.FirstRound, partials))
 	if err != nil {
 		return nil, err
 	}

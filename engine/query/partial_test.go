@@ -2,6 +2,7 @@ package query_test
 
 import (
 	"encoding/json"
+	"errors"
 	"math"
 	"math/rand"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/engine/query"
+	"spoor/engine/query/kinds"
 	"spoor/engine/query/oracle"
 	"spoor/engine/query/oracle/workload"
 	"spoor/engine/query/parser"
@@ -51,17 +53,20 @@ func TestMergedPartialResultsEqualTheDirectResult(t *testing.T) {
 				bounds = append(bounds, uint32(r.Intn(view.Identity.Persons()+1)))
 			}
 			slices.Sort(bounds)
-			var partials [][]byte
-			for _, i := range r.Perm(len(bounds) - 1) {
-				var p []byte
-				if p, err = node().Partial(t.Context(), view, split, scan.Persons{Lo: bounds[i], Hi: bounds[i+1]}); err != nil {
-					break
+			round := func() (partials [][]byte, _ query.Result, err error) {
+				for _, i := range r.Perm(len(bounds) - 1) {
+					p, err := node().Partial(t.Context(), view, split, scan.Persons{Lo: bounds[i], Hi: bounds[i+1]})
+					if err != nil {
+						return nil, nil, err
+					}
+					partials = append(partials, p)
 				}
-				partials = append(partials, p)
+				got, err := node().Finish(t.Context(), view, split, partials)
+				return partials, got, err
 			}
 			var got query.Result
-			if err == nil {
-				got, err = node().Finish(t.Context(), view, split, partials)
+			if split.FirstRound, got, err = round(); errors.Is(err, kinds.ErrSecondRound) {
+				_, got, err = round()
 			}
 			require.Equal(t, wantErr, err, "workload %d: %s", seed, text)
 			if err != nil {

@@ -2,8 +2,10 @@ package query_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 
 	"spoor/engine"
 	"spoor/engine/query"
+	"spoor/engine/query/kinds"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/querytest"
 	"spoor/engine/query/scan"
@@ -23,12 +26,16 @@ import (
 //
 //	events
 //	05-01T10:00 ann purchase {"price": 10}     a time in 2026, a userId, a name, and optionally properties
+//	05-01T10:00 u# purchase *30                  30 such events, of the users u1 to u30
+//	05-01T10:00 ann purchase *30d                one on each of 30 days
 //	----
 //
 //	query
 //	trend sum(price) of purchase
 //	----
 //	the result as CSV, then its warnings; or the error
+//
+// With sample-ratio instead of query, the result is the p-value of an experiment's sample ratio.
 //
 // Each query must give that result from memory, from files, and when its persons are divided. -rewrite writes the results.
 func TestResults(t *testing.T) {
@@ -38,18 +45,29 @@ func TestResults(t *testing.T) {
 		datadriven.RunTest(file, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "events" {
 				var events []string
-				for i, line := range strings.Split(d.Input, "\n") {
+				for line := range strings.SplitSeq(d.Input, "\n") {
 					line, properties, _ := strings.Cut(line, "{")
+					line, repeat, _ := strings.Cut(line, "*")
 					f := strings.Fields(line)
-					events = append(events, fmt.Sprintf(`{"eventId":"e%d","timestamp":"2026-%s:00Z","userId":%q,"eventName":%q,"properties":{%s}}`,
-						i+1, f[0], f[1], f[2], strings.TrimSuffix(properties, "}")))
+					at, err := time.Parse("2006-01-02T15:04", "2026-"+f[0])
+					require.NoError(t, err, line)
+					repeat, isDaily := strings.CutSuffix(strings.TrimSpace(repeat), "d")
+					n, _ := strconv.Atoi(repeat)
+					for i := range max(n, 1) {
+						events = append(events, fmt.Sprintf(`{"eventId":"e%d","timestamp":%q,"userId":%q,"eventName":%q,"properties":{%s}}`,
+							len(events)+1, at.Format(time.RFC3339), strings.Replace(f[1], "#", strconv.Itoa(i+1), 1), f[2], strings.TrimSuffix(properties, "}")))
+						if isDaily {
+							at = at.AddDate(0, 0, 1)
+						}
+					}
 				}
 				inMemory, inFiles = querytest.Store(file, events...), querytest.Store(file, events...)
 				_, err := inFiles.Checkpoint(t.Context())
 				require.NoError(t, err)
 				return ""
 			}
-			require.Equal(t, "query", d.Cmd, d.Pos)
+			show := map[string]func(query.Result, error) string{"query": asCSV, "sample-ratio": sampleRatio}[d.Cmd]
+			require.NotNil(t, show, d.Pos)
 			q, err := parser.Parse(d.Input)
 			require.NoError(t, err, d.Pos)
 			split := query.Split{Query: q, Now: now}
@@ -59,9 +77,9 @@ func TestResults(t *testing.T) {
 			}
 			options := query.Options{LeastPersons: split.LeastPersons}
 
-			got := asCSV(on(inMemory).Run(t.Context(), q, options))
-			require.Equal(t, got, asCSV(on(inFiles).Run(t.Context(), q, options)), "%s: from files", d.Pos)
-			require.Equal(t, got, asCSV(inRanges(t, on(inFiles), inFiles, split)), "%s: in ranges of persons", d.Pos)
+			got := show(on(inMemory).Run(t.Context(), q, options))
+			require.Equal(t, got, show(on(inFiles).Run(t.Context(), q, options)), "%s: from files", d.Pos)
+			require.Equal(t, got, show(inRanges(t, on(inFiles), inFiles, split)), "%s: in ranges of persons", d.Pos)
 			return got
 		})
 	})
@@ -79,7 +97,12 @@ func inRanges(t *testing.T, e *query.Engine, db *engine.DB, split query.Split) (
 		}
 		partials = append(partials, p)
 	}
-	return e.Finish(t.Context(), view, split, partials)
+	a, err := e.Finish(t.Context(), view, split, partials)
+	if errors.Is(err, kinds.ErrSecondRound) {
+		split.FirstRound = partials
+		return inRanges(t, e, db, split)
+	}
+	return a, err
 }
 
 func asCSV(a query.Result, err error) string {
@@ -99,4 +122,12 @@ func asCSV(a query.Result, err error) string {
 		out = fmt.Appendf(out, "warning: %s\n", w)
 	}
 	return string(out)
+}
+
+func sampleRatio(a query.Result, err error) string {
+	if err != nil {
+		return "error: " + err.Error()
+	}
+	e := a.(*query.ExperimentResult)
+	return fmt.Sprintf("%.2g %q\n", *e.SRM, e.Warnings)
 }

@@ -38,6 +38,19 @@ type Plan[P any, R result.Result] interface {
 	Finish(whole *P) (R, error)
 }
 
+// Refiner is a Plan that may need a second round over the events, because what it computes depends on the merged result of the first.
+// Merge then gets the partial results of both rounds.
+type Refiner[P any] interface {
+	// IsEnough reports whether Finish can do with the first round.
+	IsEnough(whole *P) bool
+	// Refine is Partial for the second round. It must not change whole.
+	Refine(whole *P) (*P, error)
+}
+
+// ErrSecondRound says that a query needs a second round: call Partial again for each range, with all partial results of the
+// first round, and then Finish with those of both.
+var ErrSecondRound = errors.New("the query needs a second round of partial results")
+
 // Comparer is a Plan that supports `compare` by running a second time, for the earlier range.
 type Comparer[R result.Result] interface {
 	Compare(now, earlier R, times result.TimeRange)
@@ -53,8 +66,8 @@ type Hider[R result.Result] interface {
 type Kind interface {
 	// Run computes the result.
 	Run(x *source.Source) (result.Result, error)
-	// Partial computes the serialized partial result of x.Persons.
-	Partial(x *source.Source) ([]byte, error)
+	// Partial computes the serialized partial result of x.Persons. first is nil, unless Finish has returned ErrSecondRound.
+	Partial(x *source.Source, first [][]byte) ([]byte, error)
 	// Finish computes the result from partial ones that together cover each person once.
 	Finish(x *source.Source, partials [][]byte) (result.Result, error)
 }
@@ -72,12 +85,13 @@ type envelope[P any] struct {
 	Query    string // with absolute times
 	Index    uint64 // of the view
 	Persons  scan.Persons
+	IsSecond bool // round
 	Partials []*P // one for each plan
 	Warnings []string
 }
 
 // format must change with the partial result of any kind or aggregate.
-const format = 1
+const format = 2
 
 // plans returns the plan of the query and, for a Comparer, that of the earlier range.
 func (d definition[P, R, T]) plans(x *source.Source) (plans []T, earlier result.TimeRange, err error) {
@@ -94,14 +108,34 @@ func (d definition[P, R, T]) plans(x *source.Source) (plans []T, earlier result.
 }
 
 func (d definition[P, R, T]) Run(x *source.Source) (result.Result, error) {
-	return d.finish(x, func(_ int, plan T) (*P, error) { return plan.Partial() })
+	return d.finish(x, func(_ int, plan T) (*P, error) {
+		first, err := plan.Partial()
+		refiner, refines := any(plan).(Refiner[P])
+		if err != nil || !refines || refiner.IsEnough(first) {
+			return first, err
+		}
+		second, err := refiner.Refine(first)
+		if err != nil {
+			return nil, err
+		}
+		return plan.Merge([]*P{first, second}), nil
+	})
 }
 
-func (d definition[P, R, T]) Partial(x *source.Source) ([]byte, error) {
+func (d definition[P, R, T]) Partial(x *source.Source, first [][]byte) ([]byte, error) {
+	known, err := decode[P](x, first)
+	if err != nil {
+		return nil, err
+	}
 	plans, _, err := d.plans(x)
 	e := envelope[P]{Format: format, Query: x.Query.Resolved(x.Now), Index: x.View.AppliedIndex, Persons: x.Persons, Partials: make([]*P, len(plans))}
+	e.IsSecond = first != nil
 	for i := 0; err == nil && i < len(plans); i++ {
-		e.Partials[i], err = plans[i].Partial()
+		if refiner, refines := any(plans[i]).(Refiner[P]); refines && e.IsSecond {
+			e.Partials[i], err = refiner.Refine(plans[i].Merge(partialsOf(known, i)))
+		} else {
+			e.Partials[i], err = plans[i].Partial()
+		}
 	}
 	if err = cmp.Or(err, x.TraitErr()); err != nil {
 		return nil, err
@@ -115,6 +149,30 @@ func (d definition[P, R, T]) Partial(x *source.Source) ([]byte, error) {
 }
 
 func (d definition[P, R, T]) Finish(x *source.Source, partials [][]byte) (result.Result, error) {
+	all, err := decode[P](x, partials)
+	if err != nil {
+		return nil, err
+	}
+	hasSecond := slices.ContainsFunc(all, func(e envelope[P]) bool { return e.IsSecond })
+	if !covers(all, false, x.Persons) || hasSecond && !covers(all, true, x.Persons) {
+		return nil, errors.New("the partial results do not cover each person once")
+	}
+	return d.finish(x, func(i int, plan T) (*P, error) {
+		for _, e := range all {
+			for _, w := range e.Warnings {
+				x.Warn("%s", w)
+			}
+		}
+		whole := plan.Merge(partialsOf(all, i))
+		if refiner, refines := any(plan).(Refiner[P]); refines && !hasSecond && !refiner.IsEnough(whole) {
+			return nil, ErrSecondRound
+		}
+		return whole, nil
+	})
+}
+
+// decode reads partial results, which must be of the query and the view of x.
+func decode[P any](x *source.Source, partials [][]byte) ([]envelope[P], error) {
 	all := make([]envelope[P], len(partials))
 	for i := range all {
 		e := &all[i]
@@ -125,34 +183,31 @@ func (d definition[P, R, T]) Finish(x *source.Source, partials [][]byte) (result
 			return nil, fmt.Errorf("a partial result is of another query or view: format %d, log index %d, %s", e.Format, e.Index, e.Query)
 		}
 	}
-	if !covers(all, x.Persons) {
-		return nil, errors.New("the partial results do not cover each person once")
-	}
-	return d.finish(x, func(i int, plan T) (*P, error) {
-		var parts []*P
-		for _, e := range all {
-			parts = append(parts, e.Partials[i])
-			for _, w := range e.Warnings {
-				x.Warn("%s", w)
-			}
-		}
-		return plan.Merge(parts), nil
-	})
+	return all, nil
 }
 
-// covers reports whether the ranges of partial results are all persons, without gaps or overlaps.
-func covers[P any](all []envelope[P], persons scan.Persons) bool {
-	byRange := func(a, b envelope[P]) int {
-		return cmp.Or(cmp.Compare(a.Persons.Lo, b.Persons.Lo), cmp.Compare(a.Persons.Hi, b.Persons.Hi))
+// partialsOf returns what each range has found for one of the plans.
+func partialsOf[P any](all []envelope[P], plan int) (parts []*P) {
+	for _, e := range all {
+		parts = append(parts, e.Partials[plan])
 	}
+	return parts
+}
+
+// covers reports whether the ranges of one round are all persons, without gaps or overlaps.
+func covers[P any](all []envelope[P], isSecond bool, persons scan.Persons) bool {
+	round := slices.DeleteFunc(slices.Clone(all), func(e envelope[P]) bool { return e.IsSecond != isSecond })
+	slices.SortFunc(round, func(a, b envelope[P]) int {
+		return cmp.Or(cmp.Compare(a.Persons.Lo, b.Persons.Lo), cmp.Compare(a.Persons.Hi, b.Persons.Hi))
+	})
 	next := persons.Lo
-	for _, e := range slices.SortedFunc(slices.Values(all), byRange) {
+	for _, e := range round {
 		if e.Persons.Lo != next {
 			return false
 		}
 		next = e.Persons.Hi
 	}
-	return len(all) > 0 && next == persons.Hi
+	return len(round) > 0 && next == persons.Hi
 }
 
 // finish plans the query, and makes its result of what whole returns for each plan.

@@ -34,7 +34,7 @@ func divideRanges(x *source.Source, ranges []RowRange) (kept, others []RowRange)
 
 // canKeep reports whether the values of a range of rows depend on these rows only.
 func (r *Reader) canKeep() bool {
-	return r.x.KeptKey != "" && measureNumber(r.x, r.Measure) > 0 && !r.needsPersons && !r.needsOrder && r.Only == nil
+	return r.x.KeptKey != "" && measureNumber(r.x, r.Measure) > 0 && !r.needsPersons && !r.needsOrder && r.Only == nil && r.Except == nil
 }
 
 // measureNumber returns the position of a measure in a trend, from 1; 0 if it is not in it.

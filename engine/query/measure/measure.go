@@ -9,6 +9,7 @@ import (
 	"spoor/engine/query/aggregate"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/result"
 	"spoor/engine/query/scan"
 	"spoor/engine/query/source"
 	"spoor/segment"
@@ -33,7 +34,7 @@ type Reader struct {
 
 	all    bool     // whether all rows of the block are selected
 	picked []uint32 // otherwise, their offsets in the block
-	listed []bool   // by group, with only
+	listed []bool   // by group, with Only or Except: whether it counts
 	keys   []uint64
 	// pickedKeys are the keys of the selected rows.
 	pickedKeys []uint64
@@ -64,6 +65,9 @@ type Measurement struct {
 	Periods   *source.Periods
 	// Only, if not nil, has the values of the only field of by that count.
 	Only map[any]bool
+	// Except, if not nil, has the keys of the groups to leave out of a breakdown by members, as result.KeyString writes them. All other
+	// members are in one group, whose key is any of theirs.
+	Except map[string]bool
 }
 
 // Run computes a measurement. groups numbers the groups; several measurements can share it.
@@ -194,7 +198,7 @@ func (r *Reader) FromDirectories(days []source.Day) ([]RowRange, error) {
 
 // fromDirectory counts the events of a section without reading rows. ok is false if that is not enough.
 func (r *Reader) fromDirectory(s *RowRange) (ok bool, err error) {
-	if s.clipped || s.period < 0 {
+	if s.clipped || s.period < 0 || r.Except != nil {
 		return false, nil
 	}
 	if r.input != aggregate.Events {
@@ -323,11 +327,21 @@ func (r *Reader) keep(n int, wanted func(row uint32) bool) {
 	r.picked = slices.DeleteFunc(r.picked, func(row uint32) bool { return !wanted(row) })
 }
 
+// listNewGroups decides which of the groups count that were found since the last call.
+func (r *Reader) listNewGroups() {
+	for g := len(r.listed); g < r.Groups.Len(); g++ {
+		key := r.Groups.Values(uint32(g))
+		if r.Except != nil {
+			r.listed = append(r.listed, !r.Except[result.KeyString(key)])
+		} else {
+			r.listed = append(r.listed, r.Only[key[0]])
+		}
+	}
+}
+
 // keepListed leaves out rows whose group is not in only.
 func (r *Reader) keepListed() {
-	for g := len(r.listed); g < r.Groups.Len(); g++ {
-		r.listed = append(r.listed, r.Only[r.Groups.Values(uint32(g))[0]])
-	}
+	r.listNewGroups()
 	if r.all {
 		r.listAll(len(r.at))
 	}

@@ -87,7 +87,7 @@ func (r *Reader) findMemberCells(s *RowRange, from, to int) error {
 		return err
 	}
 	r.GrowGroups(r.Groups.Len())
-	if r.Only != nil {
+	if r.Only != nil || r.Except != nil {
 		r.keepListedMembers()
 	}
 	if s.period < 0 {
@@ -101,22 +101,18 @@ func (r *Reader) findMemberCells(s *RowRange, from, to int) error {
 	return nil
 }
 
-// keepListedMembers leaves out members whose group is not in only.
+// keepListedMembers leaves out members whose group does not count.
 func (r *Reader) keepListedMembers() {
-	for g := len(r.listed); g < r.Groups.Len(); g++ {
-		r.listed = append(r.listed, r.Only[r.Groups.Values(uint32(g))[0]])
-	}
+	r.listNewGroups()
 	m := r.members
-	n := 0
-	for i, group := range m.at {
-		if r.listed[group] {
-			m.at[n] = group
-			m.Row[n] = m.Row[i]
-			n++
+	other := slices.Index(r.listed, true)
+	m.Keep(func(i int) bool { return r.listed[m.at[i]] })
+	m.at = slices.DeleteFunc(m.at, func(group uint32) bool { return !r.listed[group] })
+	if r.Except != nil {
+		for i := range m.at {
+			m.at[i] = uint32(other)
 		}
 	}
-	m.at = m.at[:n]
-	m.Row = m.Row[:n]
 }
 
 // countEvents lists each cell once for a row of a block of n rows.

@@ -23,7 +23,7 @@
 //	order of groups   size (largest first), then key: missing, booleans, numbers, times, strings by bytes, other JSON
 //	size of a group   trend: events of all series (of a ratio: of both sides); funnel: units that reached step 1;
 //	                  retention: persons summed over cohorts; sessions: sessions; attribution: conversions
-//	other             key null per field; sums up the events of the groups that are left out, so persons count once
+//	other             key null per field; sums up the events of the groups that are left out, so persons and events count once
 //	buckets           every period that the range touches, empty ones too; t is its beginning in tz, before `from` if it is cut
 //	in_progress       the period ends after now. A period that begins after now has no value in a trend without events, and no entry
 //	                  in retained and in days of stickiness; in_progress of a row is that of its last entry
@@ -61,8 +61,7 @@
 //	by and every      each group has points; keys that appear in a period alone make a group of size 0
 //
 //	Trend             sum of nothing 0; distinct counts types apart, 1 and 1.0 are one; a ratio has the groups of both sides
-//	compare           a point's counterpart begins and ends as far after the beginning of the other range, at most at its end; of months and
-//	                  longer periods it is the one with the same number. Groups are ordered by events of the range, then of the other one
+//	compare           parser.Timeline has the windows and counterparts of points. Groups are ordered by events of the range, then of the other one
 //	Retention         one row per period, also empty, with all columns; returns count in whole periods, the cut first one too;
 //	                  by: the value of the first A of the person in the cohort's period; first: the first A ever
 //	Sessions          those that begin in the range, with all their events; max cuts before the event at more than max from the start; by: per field

@@ -231,7 +231,11 @@ func (r *run) all(conditions []parser.Expr, p *person, e *Event) bool {
 				of = x.Terms[0]
 			}
 		}
-		if !slices.ContainsFunc(elementsOf(read(p, e, arrayIn(tested(of)))), func(member any) bool {
+		members := elementsOf(read(p, e, arrayIn(tested(of))))
+		if len(members) == 0 {
+			members = []any{absent}
+		}
+		if !slices.ContainsFunc(members, func(member any) bool {
 			return !slices.ContainsFunc(tests, func(t parser.Expr) bool { return !r.holdsFor(t, member) })
 		}) {
 			return false
@@ -254,10 +258,7 @@ func (r *run) portions(p *person, e *Event, by []*parser.Field, input *parser.Fi
 	}
 	byID := map[string]*portion{}
 	for _, member := range members {
-		k := make(key, len(by))
-		for i, f := range by {
-			k[i] = r.readMember(p, e, member, f)
-		}
+		k := r.keyOfMember(p, e, member, by)
 		id := k.identity()
 		if byID[id] == nil {
 			byID[id] = &portion{key: k}
@@ -266,6 +267,14 @@ func (r *run) portions(p *person, e *Event, by []*parser.Field, input *parser.Fi
 		byID[id].members = append(byID[id].members, member)
 	}
 	return out
+}
+
+func (r *run) keyOfMember(p *person, e *Event, member any, by []*parser.Field) key {
+	k := make(key, len(by))
+	for i, f := range by {
+		k[i] = r.readMember(p, e, member, f)
+	}
+	return k
 }
 
 // breakdown has the fields of `by`.

@@ -44,14 +44,15 @@ func (a *Result) MarshalJSON() ([]byte, error) {
 // run is one run of a query.
 type run struct {
 	*Store
-	q       *parser.Query
-	now     int64
-	loc     *time.Location
-	from    int64
-	to      int64
-	persons []*person // with only the events that pass `where` and `user`
-	known   map[string]map[personID]bool
-	nesting int
+	q        *parser.Query
+	now      int64
+	loc      *time.Location
+	from     int64
+	to       int64
+	timeline *parser.Timeline
+	persons  []*person // with only the events that pass `where` and `user`
+	known    map[string]map[personID]bool
+	nesting  int
 }
 
 // maxCohortDepth bounds cohorts that are defined by other cohorts.
@@ -82,7 +83,8 @@ func (s *Store) Query(text string, now int64) (*Result, error) {
 
 func (s *Store) run(q *parser.Query, now int64, nesting int) *run {
 	r := &run{Store: s, q: q, now: now, loc: q.Location(), known: map[string]map[personID]bool{}, nesting: nesting}
-	r.from, r.to = q.Times(time.UnixMicro(now))
+	r.timeline = q.Timeline(time.UnixMicro(now))
+	r.from, r.to = r.timeline.Range.From, r.timeline.Range.To
 	for _, p := range s.everyone() {
 		if q.User != "" && p != s.named(q.User) {
 			continue

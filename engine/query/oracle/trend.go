@@ -75,8 +75,8 @@ func (r *run) trend() *Trend {
 			// Windows can begin before the range.
 			reach, reachBefore := period{r.from, r.to}, compared
 			for n := range ps {
-				reach.from = min(reach.from, r.window(m, ps, n, period{}).from)
-				if w := r.window(m, ps, n, compared); compared != (period{}) && w.from < w.to {
+				reach.from = min(reach.from, r.window(m.Window, ps, n, period{}).from)
+				if w := r.window(m.Window, ps, n, compared); compared != (period{}) && w.from < w.to {
 					reachBefore.from = min(reachBefore.from, w.from)
 				}
 			}
@@ -111,9 +111,13 @@ func (r *run) trend() *Trend {
 			}
 		}
 	}
+	listed := gs.listed(r.q)
+	if n := len(listed) - 1; n > 0 && listed[n].other {
+		listed[n].items = r.once(listed[n].items, listed)
+	}
 	for i := range r.q.Trend.Series {
 		s := &r.q.Trend.Series[i]
-		for _, g := range gs.listed(r.q) {
+		for _, g := range listed {
 			out := Series{Measure: s.Label(), Key: r.json(g.key), Other: g.other}
 			if s.Name == "" {
 				out.Event = s.Measures[0].Of.Label()
@@ -127,10 +131,10 @@ func (r *run) trend() *Trend {
 					return t.series == i && p.has(t.event) && t.event.Time >= r.from
 				})
 				if !point.InProgress || p.from <= r.now || seen {
-					point.Value = r.seriesIn(i, now, func(m *parser.Measure) period { return r.window(m, ps, k, period{}) })
+					point.Value = r.seriesIn(i, now, func(m *parser.Measure) period { return r.window(m.Window, ps, k, period{}) })
 				}
-				if other := r.counterpart(ps, k, compared); other.from < other.to {
-					point.Previous = r.seriesIn(i, before, func(m *parser.Measure) period { return r.window(m, ps, k, compared) })
+				if other := r.window(parser.Window{}, ps, k, compared); compared != (period{}) && other.from < other.to {
+					point.Previous = r.seriesIn(i, before, func(m *parser.Measure) period { return r.window(m.Window, ps, k, compared) })
 				}
 				out.Points = append(out.Points, point)
 			}
@@ -148,32 +152,33 @@ func (r *run) trend() *Trend {
 }
 
 // window is the time of the events that count for period k: of the query, or of the compared range if there is one.
-func (r *run) window(m *parser.Measure, ps periods, k int, compared period) period {
-	p := period{max(ps[k].from, r.from), min(ps[k].to, r.to)}
-	begin := r.from
+func (r *run) window(w parser.Window, ps periods, k int, compared period) period {
+	of := r.timeline.Window
 	if compared != (period{}) {
-		p = r.counterpart(ps, k, compared)
-		begin = compared.from
+		of = r.timeline.ComparedWindow
 	}
-	switch {
-	case m.Window.Cumulative:
-		return period{begin, p.to}
-	case m.Window.Rolling == 0 || p.from >= p.to:
-		return p
+	s := of(parser.Span{From: ps[k].from, To: ps[k].to}, w)
+	return period{s.From, s.To}
+}
+
+// once leaves one item of an event that came to the group "other" from several groups, with all members that are not listed.
+func (r *run) once(items []taken, listed []*group[taken]) (out []taken) {
+	for _, t := range items {
+		if slices.ContainsFunc(out, func(o taken) bool {
+			return o.event == t.event && o.series == t.series && o.measure == t.measure && o.before == t.before
+		}) {
+			continue
+		}
+		m := &r.q.Trend.Series[t.series].Measures[t.measure]
+		if array := arrayIn(r.breakdown()...); array != nil {
+			t.members = slices.DeleteFunc(r.keptMembers(t.person, t.event, array, &m.Of), func(member any) bool {
+				id := r.keyOfMember(t.person, t.event, member, r.breakdown()).identity()
+				return slices.ContainsFunc(listed, func(g *group[taken]) bool { return !g.other && g.key.identity() == id })
+			})
+		}
+		out = append(out, t)
 	}
-	end := ps[k].to
-	followsCalendar := r.q.Every.Unit == parser.UnitMonth || r.q.Every.Unit == parser.UnitQuarter || r.q.Every.Unit == parser.UnitYear
-	if compared != (period{}) && followsCalendar {
-		end = divide(r.q.Every, r.loc, compared.from, compared.to)[k].to
-	}
-	from := end - m.Window.Rolling
-	if m.Window.Rolling%parser.Day == 0 { // the same time of the clock, so many days earlier
-		from = parser.Time{Local: true, Micros: r.clock(end).UnixMicro() - m.Window.Rolling}.Resolve(r.loc)
-	}
-	if compared != (period{}) && !followsCalendar {
-		from = r.move(from, compared)
-	}
-	return period{min(from, p.to), p.to}
+	return out
 }
 
 // byRange divides the events of a group into those of the range and those of the one to compare with.
@@ -186,44 +191,6 @@ func byRange(items []taken) (now, before []taken) {
 		}
 	}
 	return now, before
-}
-
-// counterpart is the part of the compared range that belongs to period k. It is empty if there is none.
-func (r *run) counterpart(ps periods, k int, compared period) period {
-	var p period
-	switch r.q.Every.Unit {
-	case parser.UnitNone:
-		return compared
-	case parser.UnitMonth, parser.UnitQuarter, parser.UnitYear:
-		others := divide(r.q.Every, r.loc, compared.from, compared.to)
-		if k >= len(others) {
-			return period{}
-		}
-		p = others[k]
-	default:
-		p = period{r.move(ps[k].from, compared), r.move(ps[k].to, compared)}
-	}
-	if k == 0 {
-		p.from = compared.from
-	}
-	return period{max(p.from, compared.from), min(p.to, compared.to)}
-}
-
-// clock is what the clock shows at t, as a time in UTC.
-func (r *run) clock(t int64) time.Time {
-	y, m, d := time.UnixMicro(t).In(r.loc).Date()
-	h, min, s := time.UnixMicro(t).In(r.loc).Clock()
-	return time.Date(y, m, d, h, min, s, int(floorMod(t, parser.Second))*1000, time.UTC)
-}
-
-// move is the time that is as far from the beginning of the compared range as t is from that of the query: as many
-// days, hours and minutes on the clock if the periods are days or weeks.
-func (r *run) move(t int64, compared period) int64 {
-	if r.q.Every.Unit != parser.UnitDay && r.q.Every.Unit != parser.UnitWeek {
-		return compared.from + t - r.from
-	}
-	at := r.clock(compared.from).Add(r.clock(t).Sub(r.clock(r.from)))
-	return parser.Time{Local: true, Micros: at.UnixMicro()}.Resolve(r.loc)
 }
 
 // seriesIn is the value of a series, each measure in a period of its own.

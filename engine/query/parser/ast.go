@@ -6,6 +6,7 @@
 package parser
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -327,6 +328,8 @@ type Comparison struct {
 	Earlier Unit
 	// From and To are any other range, if To is set.
 	From, To Time
+	// MatchWeekday moves the other range by some days, so that it begins on the same day of the week.
+	MatchWeekday bool
 }
 
 func (c *Comparison) isAbsolute() bool { return c.From != Time{} || c.To != Time{} }
@@ -556,10 +559,20 @@ type Experiment struct {
 	Guardrails []Guardrail
 	Exposure   EventSel
 	Control    *Literal // a string, number or boolean; nil: the first variant in order of names
-	Split      []Share  // how people should be distributed; nil: evenly
+	Split      []Share  // how persons without a recorded split should be distributed; nil: evenly
+	SplitBy    *Field   // has the split by which each person was assigned; nil: the property AssignedSplit of the first exposure
 	Within     int64    // from the exposure to the goal, inclusive; 0: no bound
 	Cuped      int64    // how long before the exposure the goals are also measured; 0: not at all
 	Sequential bool     // the result may be looked at while the experiment runs
+}
+
+// AssignedSplit is the property in which an exposure records the split by which its person was assigned, such as
+// "control 90, new 10".
+const AssignedSplit = "assignedSplit"
+
+// SplitField returns the field with the split by which a person was assigned.
+func (e *Experiment) SplitField() *Field {
+	return cmp.Or(e.SplitBy, new(NewField(ScopeProperty, AssignedSplit)))
 }
 
 // Targets are the goals, and then those of the guardrails.

@@ -336,7 +336,7 @@ func (w *linePrinter) experiment() {
 		p.literal(x.Control)
 		w.clause("control", false, "control", p.text())
 	}
-	if len(x.Split) > 0 {
+	if len(x.Split) > 0 || x.SplitBy != nil {
 		var p printer
 		for i := range x.Split {
 			if i > 0 {
@@ -345,7 +345,11 @@ func (w *linePrinter) experiment() {
 			p.literal(&x.Split[i].Variant)
 			p.raw(" " + strconv.FormatFloat(x.Split[i].Weight, 'g', -1, 64))
 		}
-		w.clause("split", false, "split", p.text())
+		if x.SplitBy != nil {
+			p.raw(" by ")
+			p.field(x.SplitBy)
+		}
+		w.clause("split", false, "split", strings.TrimSpace(p.text()))
 	}
 	w.duration("within", x.Within, 0)
 	w.duration("cuped", x.Cuped, 0)
@@ -452,17 +456,20 @@ func (w *linePrinter) timeRange() {
 }
 
 func (w *linePrinter) comparison(c *Comparison) {
+	words := []string{"compare"}
 	switch {
 	case w.mode.defaults:
 		from, to := w.q.ComparedTimes(w.mode.now)
-		w.clause("compare", false, "compare from", w.absolute(from), "to", w.absolute(to))
+		words = append(words, "from", w.absolute(from), "to", w.absolute(to))
 	case c.isAbsolute():
-		w.clause("compare", false, "compare from", c.From.String(), "to", c.To.String())
+		words = append(words, "from", c.From.String(), "to", c.To.String())
 	case c.Earlier != UnitNone:
-		w.clause("compare", false, "compare", Range{Calendar: c.Earlier, Previous: true}.String())
-	default:
-		w.clause("compare", false, "compare")
+		words = append(words, Range{Calendar: c.Earlier, Previous: true}.String())
 	}
+	if c.MatchWeekday {
+		words = append(words, "match weekday")
+	}
+	w.clause("compare", false, words...)
 }
 
 // absolute returns a time with the offset of the query's zone.

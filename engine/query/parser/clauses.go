@@ -315,6 +315,9 @@ func (p *parser) comparison(at Pos) *Comparison {
 		p.expectClauses()
 		p.unexpectedHint("`compare` alone compares with the previous period")
 	}
+	if c.MatchWeekday = p.option("match"); c.MatchWeekday {
+		p.need("weekday")
+	}
 	return c
 }
 

@@ -614,6 +614,16 @@ func (p *parser) variant() Literal {
 // split reads the expected shares of the variants.
 func (p *parser) split() {
 	x := p.q.Experiment
+	if !p.at("by") {
+		p.shares()
+	}
+	if p.option("by") {
+		x.SplitBy = new(p.wholeField("`split by`"))
+	}
+}
+
+func (p *parser) shares() {
+	x := p.q.Experiment
 	at := p.cur().at
 	for {
 		s := Share{Variant: p.variant()}

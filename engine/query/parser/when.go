@@ -70,7 +70,7 @@ func (r Range) Resolve(now time.Time, loc *time.Location) (from, to int64) {
 		return to - r.Last, to
 	case r.Months != 0:
 		to = now.UnixMicro()
-		return distance{months: r.Months}.before(to, loc, false), to
+		return distance{months: r.Months}.begin(to, loc), to
 	case r.Calendar != UnitNone:
 		period := Interval{Unit: r.Calendar, FromSunday: r.FromSunday}
 		begin := period.Start(now.UnixMicro(), loc)
@@ -111,7 +111,7 @@ func (q *Query) Times(now time.Time) (from, to int64) {
 	if q.Range.Months != 0 {
 		if q.Every.Unit == UnitDay || q.Every.months() != 0 && q.Range.Months%q.Every.months() == 0 {
 			end := q.Every.Next(q.Every.Start(to-1, loc), loc) // of the current period
-			from = distance{months: q.Range.Months}.before(end, loc, false)
+			from = distance{months: q.Range.Months}.begin(end, loc)
 		}
 		return from, to
 	}
@@ -135,85 +135,6 @@ func (q *Query) Times(now time.Time) (from, to int64) {
 		days = 7*days + q.Every.dayOfWeek(local)
 	}
 	return midnight(local.Year(), local.Month(), local.Day()-days, loc), to
-}
-
-// ComparedTimes returns the range [from, to) that a trend is compared with. A range that is not over is compared with
-// the same part of the other one: this month until the 10th with last month until the 10th.
-func (q *Query) ComparedTimes(now time.Time) (from, to int64) {
-	loc := q.Location()
-	c := q.Comparison
-	if c.isAbsolute() {
-		return c.From.Resolve(loc), c.To.Resolve(loc)
-	}
-	from, to = q.Times(now)
-	distance := q.comparedDistance(from, to)
-	if from < now.UnixMicro() {
-		to = min(to, now.UnixMicro())
-	}
-	length := to - from
-	from = distance.before(from, loc, false)
-	to = distance.before(to, loc, true)
-	if to <= from { // the clock skipped it
-		to = from + length
-	}
-	return from, to
-}
-
-// distance is how much earlier the other range of a comparison is. Only one of the fields is set.
-type distance struct {
-	months, days int
-	micros       int64
-}
-
-// comparedDistance returns the distance of the comparison from the range [from, to) of the query.
-func (q *Query) comparedDistance(from, to int64) distance {
-	unit := q.Comparison.Earlier
-	if unit == UnitNone {
-		unit = q.Range.Calendar
-	}
-	switch unit {
-	case UnitDay:
-		return distance{days: 1}
-	case UnitWeek:
-		return distance{days: 7}
-	case UnitMonth, UnitQuarter, UnitYear:
-		return distance{months: Interval{Unit: unit}.months()}
-	}
-	if unit == UnitNone && q.Range.Months != 0 {
-		return distance{months: q.Range.Months}
-	}
-	length := to - from
-	byClock := length + value.OffsetAt(to, q.Location()) - value.OffsetAt(from, q.Location())
-	if q.Range.Last != 0 {
-		length, byClock = q.Range.Last, q.Range.Last
-		if q.Every.Unit != UnitDay && q.Every.Unit != UnitWeek {
-			return distance{micros: length}
-		}
-	}
-	if byClock > 0 && byClock%Day == 0 {
-		return distance{days: int(byClock / Day)}
-	}
-	return distance{micros: length}
-}
-
-// before returns the time that is the distance before t, on the clock of the zone. If a month has no such day, it is
-// the last one or, for the end of a range, the end of the month.
-func (d distance) before(t int64, loc *time.Location, isEnd bool) int64 {
-	if d.micros != 0 {
-		return t - d.micros
-	}
-	local := t + value.OffsetAt(t, loc)
-	clock := floorMod(local, Day)
-	year, month, day := time.UnixMicro(local).UTC().Date()
-	month -= time.Month(d.months)
-	if lastDay := time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day(); d.months > 0 && day > lastDay {
-		day = lastDay
-		if isEnd {
-			day, clock = lastDay+1, 0
-		}
-	}
-	date := time.Date(year, month, day-d.days, 0, 0, 0, 0, time.UTC)
-	return Time{Local: true, Micros: date.UnixMicro() + clock}.Resolve(loc)
 }
 
 func floorMod(a, b int64) int64 { return (a%b + b) % b }

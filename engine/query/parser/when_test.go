@@ -194,7 +194,7 @@ func TestComparedRanges(t *testing.T) {
 		{"2026-05-10T12:00", "this year compare", "2025-01-01T00:00", "2025-05-10T12:00"},
 		{"2026-05-10T12:00", "last month compare", "2026-03-01T00:00", "2026-04-01T00:00"},
 		{"2026-05-10T12:00", "from 2026-05-01 to 2026-05-08 compare", "2026-04-24T00:00", "2026-05-01T00:00"},
-		{"2026-05-10T12:00", "from 2026-05-01 to 2026-06-01 compare", "2026-03-31T00:00", "2026-04-09T12:00"},
+		{"2026-05-10T12:00", "from 2026-05-01 to 2026-06-01 compare", "2026-04-01T00:00", "2026-04-10T12:00"},
 		{"2026-05-10T12:00", "from 2026-05-01T10:00 to 2026-05-01T11:00 compare", "2026-05-01T09:00", "2026-05-01T10:00"},
 		// The same range earlier.
 		{"2026-05-10T12:00", "today compare last week", "2026-05-03T00:00", "2026-05-03T12:00"},
@@ -206,7 +206,7 @@ func TestComparedRanges(t *testing.T) {
 		// Days that the other month does not have.
 		{"2026-03-31T12:00", "this month compare", "2026-02-01T00:00", "2026-03-01T00:00"},
 		{"2026-04-30T12:00", "from 2026-03-30 to 2026-03-31 compare last month", "2026-02-28T00:00", "2026-03-01T00:00"},
-		{"2028-02-29T12:00", "today compare last year", "2027-02-28T00:00", "2027-03-01T00:00"},
+		{"2028-02-29T12:00", "today compare last year", "2027-02-28T00:00", "2027-02-28T12:00"},
 		// A day has the same hours of the clock, also where one is missing.
 		{"2026-03-29T12:00", `today tz "Europe/Berlin" compare`, "2026-03-28T00:00", "2026-03-28T12:00"},
 		{"2026-03-30T12:00", `yesterday tz "Europe/Berlin" compare`, "2026-03-28T00:00", "2026-03-29T00:00"},

@@ -69,11 +69,21 @@ func joinMembers(terms []parser.Expr) []parser.Expr {
 	return joined
 }
 
-// anyMember returns the filter for events in which one member of an array meets a condition.
+// anyMember returns the filter for events in which one member of an array meets a condition. An event without members counts
+// as having one without any fields, as in a breakdown, where it is in the group null.
 func (c *Compiler) anyMember(array *parser.Field, e parser.Expr) (*Filter, error) {
 	member, err := c.member(e)
 	if err != nil {
 		return nil, err
+	}
+	if member.holds(nil) {
+		return Not(c.Where(array, Test{JSON: func(str []byte) (allFail bool) {
+			eachMember(str, func(element []byte) bool {
+				allFail = !member.holds(element)
+				return allFail
+			})
+			return allFail
+		}})), nil
 	}
 	needed := []byte(neededString(e))
 	return c.Where(array, Test{JSON: func(str []byte) bool {

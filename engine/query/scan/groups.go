@@ -599,10 +599,16 @@ func (t *Tuples) Pick(from []uint32) uint32 {
 
 // NonEmpty reports whether no value of a combination is missing or an empty string.
 func (t *Tuples) NonEmpty(i uint32) bool {
-	for f, g := range t.tuples[i] {
-		if v := t.fields[f].Value(g); v == nil || v == "" {
+	for f := range t.tuples[i] {
+		if !t.HasValue(i, f) {
 			return false
 		}
 	}
 	return true
+}
+
+// HasValue is NonEmpty for one field.
+func (t *Tuples) HasValue(i uint32, field int) bool {
+	v := t.fields[field].Value(t.tuples[i][field])
+	return v != nil && v != ""
 }

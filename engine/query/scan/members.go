@@ -87,6 +87,19 @@ func (m *Members) add(row uint32) {
 	}
 }
 
+// Keep leaves out the members for which wanted returns false.
+func (m *Members) Keep(wanted func(i int) bool) {
+	n, keys := 0, len(m.keys)
+	for i := range m.Row {
+		if wanted(i) {
+			m.Row[n], m.json[n] = m.Row[i], m.json[i]
+			copy(m.values[n*keys:(n+1)*keys], m.values[i*keys:])
+			n++
+		}
+	}
+	m.Row, m.json, m.values = m.Row[:n], m.json[:n], m.values[:n*keys]
+}
+
 // addValues makes room for the values of a member, and returns them.
 func (m *Members) addValues() [][]byte {
 	n := len(m.values)

@@ -57,9 +57,14 @@ func (x *Source) warnShadowed(f *parser.Field) {
 	}
 }
 
+// HasField reports whether any event has a property or a field of the context.
+func (x *Source) HasField(f *parser.Field) bool {
+	return slices.ContainsFunc(x.View.Segments, func(r *segment.Reader) bool { return x.View.HasPath(r, f.Path) })
+}
+
 // known warns if no event has a field.
 func (x *Source) known(f *parser.Field) {
-	if slices.ContainsFunc(x.View.Segments, func(r *segment.Reader) bool { return x.View.HasPath(r, f.Path) }) {
+	if x.HasField(f) {
 		return
 	}
 	if member := x.memberOf(f); member != nil {

@@ -1,6 +1,7 @@
 package sqlgen
 
 import (
+	"cmp"
 	"fmt"
 )
 
@@ -15,16 +16,17 @@ func (w *writer) experiment() string {
 	w.reach.include(from, to)
 	variant := w.keyOf(&e.Variant)
 	w.keys = []key{variant}
+	split := cmp.Or(w.value(e.SplitField()).text, "CAST(NULL AS "+w.text+")")
 	exposures := w.step("exposures", "", table{
-		columns: []string{w.person, "t", "received", w.d.name("eventId"), variant.column + " AS variant"}, from: w.events,
+		columns: []string{w.person, "t", "received", w.d.name("eventId"), variant.column + " AS variant", split + " AS assigned_split"}, from: w.events,
 		where: []string{w.inRange(), w.selection(&e.Exposure), variant.present()},
 	})
 	seen := w.step("seen", "", table{columns: []string{w.person + " AS seen_by", "count(DISTINCT variant) AS variants"}, from: exposures, groupBy: []string{w.person}})
 	people := w.first("people", "", table{
-		columns: []string{w.person, "t", "received", w.d.name("eventId"), "variant", "variants"}, from: exposures + "\nJOIN " + seen + " ON " + w.person + " = seen_by",
+		columns: []string{w.person, "t", "received", w.d.name("eventId"), "variant", "assigned_split", "variants"}, from: exposures + "\nJOIN " + seen + " ON " + w.person + " = seen_by",
 	}, []string{w.person}, w.arrival())
 	goals := e.Targets()
-	all := union{{columns: []string{"0 AS goal", "min(variant) AS variant", "0 AS converted", "0 AS value", "0 AS value_before", "count(*) AS people"}, from: people, where: []string{"variants > 1"}}}
+	all := union{{columns: []string{"0 AS goal", "min(variant) AS variant", "0 AS converted", "0 AS value", "0 AS value_before", "min(assigned_split) AS assigned_split", "count(*) AS people"}, from: people, where: []string{"variants > 1"}}}
 	for i := range goals {
 		value := "1"
 		if goals[i].Value != nil {
@@ -47,13 +49,13 @@ func (w *writer) experiment() string {
 		responses := w.step(fmt.Sprint("responses_", i+1), "what each person did after the exposure, and before it", table{
 			columns: []string{
 				"p." + w.person + " AS who", "p.variant AS variant", "max(CASE WHEN " + after + " THEN 1 ELSE 0 END) AS converted",
-				number(after) + " AS value", number(before) + " AS value_before",
+				number(after) + " AS value", number(before) + " AS value_before", "p.assigned_split AS assigned_split",
 			},
 			from:  fmt.Sprintf("%s AS p\nLEFT JOIN %s AS g ON p.%s = g.%s AND p.%s <> g.%s", people, reached, w.person, w.person, w.d.name("eventId"), w.d.name("eventId")),
-			where: []string{"variants = 1"}, groupBy: []string{"p." + w.person, "p.variant"},
+			where: []string{"variants = 1"}, groupBy: []string{"p." + w.person, "p.variant", "p.assigned_split"},
 		})
-		groups := []string{"variant", "converted", "value", "value_before"}
+		groups := []string{"variant", "converted", "value", "value_before", "assigned_split"}
 		all = append(all, table{columns: append([]string{fmt.Sprint(i+1, " AS goal")}, append(groups, "count(*) AS people")...), from: responses, groupBy: groups})
 	}
-	return all.String() + "\nORDER BY goal, variant, converted, value, value_before"
+	return all.String() + "\nORDER BY goal, variant, converted, value, value_before, assigned_split"
 }

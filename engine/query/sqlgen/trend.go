@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"spoor/engine/query/aggregate"
 	"spoor/engine/query/parser"
@@ -14,14 +13,10 @@ import (
 type trend struct {
 	*writer
 	measures []*measure
-	ranges   []trendRange // of the query and, with `compare`, the one before
+	timeline *parser.Timeline
+	ranges   []parser.Span // of the query and, with `compare`, the one before
+	periods  []Period
 	windows  []parser.Window
-}
-
-// trendRange is a time range with its periods. The last one is the whole range if a query compares.
-type trendRange struct {
-	Period
-	periods []Period
 }
 
 // measure is a measure with its columns.
@@ -34,8 +29,11 @@ type measure struct {
 }
 
 func (w *writer) trend() string {
-	t := &trend{writer: w}
-	t.addRanges()
+	t := &trend{writer: w, timeline: w.q.Timeline(w.now), periods: (&Translation{Query: w.q, From: w.from, To: w.to}).Periods()}
+	t.ranges = []parser.Span{t.timeline.Range}
+	if w.q.Comparison != nil {
+		t.ranges = append(t.ranges, t.timeline.Compared)
+	}
 	for i := range w.q.Trend.Series {
 		for k := range w.q.Trend.Series[i].Measures {
 			t.addMeasure(&w.q.Trend.Series[i].Measures[k])
@@ -43,8 +41,8 @@ func (w *writer) trend() string {
 	}
 	w.overlapping = t.overlaps()
 	if len(t.ranges) > 1 {
-		for _, p := range t.ranges[1].periods {
-			w.counterparts = append(w.counterparts, max(p.From, t.ranges[1].From) < min(p.To, t.ranges[1].To))
+		for _, p := range t.periods {
+			w.counterparts = append(w.counterparts, !t.window(parser.Window{}, 1, p).IsEmpty())
 		}
 	}
 	var totals, own []*measure
@@ -102,7 +100,7 @@ func (t *trend) numbers(measures []*measure, byGroup bool) (name string) {
 	for i, m := range measures {
 		reaches := make([]string, len(t.ranges))
 		for r := range t.ranges {
-			reach := t.reachOf(r, []*measure{m})
+			reach := t.reachOf(r, m)
 			t.reach.include(reach.From, reach.To)
 			reaches[r] = between("t", reach.From, reach.To)
 		}
@@ -160,7 +158,7 @@ func (t *trend) numbers(measures []*measure, byGroup bool) (name string) {
 					condition = "nth_member = 1"
 				}
 				if t.overlaps() {
-					reach := t.reachOf(r, []*measure{m})
+					reach := t.reachOf(r, m)
 					condition = both(condition, between("t", reach.From, reach.To))
 				}
 				counts = append(counts, counted(condition))
@@ -168,6 +166,14 @@ func (t *trend) numbers(measures []*measure, byGroup bool) (name string) {
 			sizes[r] = strings.Join(counts, " + ")
 		}
 		chosen = t.grouped(chosen, t.q.Limit, sizes...)
+		if list != nil { // "other" has the members of several groups
+			chosen = t.step("events_in_groups", "", table{
+				columns: []string{"*", "row_number() OVER (PARTITION BY " + t.d.name("eventId") + ", place ORDER BY t) AS nth_in_group"}, from: chosen,
+			})
+			for _, m := range measures {
+				m.is = strings.Replace(m.is, "nth_member", "nth_in_group", 1)
+			}
+		}
 	}
 	placed, keys := t.placed(chosen)
 	keys = append(keys, groups...)
@@ -239,7 +245,12 @@ func (t *trend) counts(m *measure) string {
 	if !t.overlaps() {
 		return m.is
 	}
-	return both(m.is, fmt.Sprintf("t >= begin_%d", m.window+1))
+	return both(m.is, inWindow(m.window))
+}
+
+// inWindow is the condition for the events in a window of their period.
+func inWindow(i int) string {
+	return fmt.Sprintf("t >= begin_%d AND t < until_%[1]d", i+1)
 }
 
 // placed adds the period of each event. keys are the columns that name it.
@@ -249,36 +260,37 @@ func (t *trend) placed(from string) (name string, keys []string) {
 			return from, nil
 		}
 		return t.step("placed", "", table{
-			columns: []string{"*", t.calendar(0, t.ranges[0].periods).number("t") + " AS period"}, from: from,
+			columns: []string{"*", t.calendar(0, t.periods).number("t") + " AS period"}, from: from,
 		}), []string{"period"}
 	}
-	columns := []string{"side", "period", "until"}
+	columns := []string{"side", "period"}
 	for i := range t.windows {
-		columns = append(columns, fmt.Sprint("begin_", i+1))
+		columns = append(columns, fmt.Sprint("begin_", i+1), fmt.Sprint("until_", i+1))
 	}
 	var rows [][]int64
 	for r := range t.ranges {
-		for k, p := range t.ranges[r].periods {
-			row := []int64{int64(r), int64(k), min(p.To, t.ranges[r].To)}
+		for k, p := range t.periods {
+			row := []int64{int64(r), int64(k)}
 			for _, window := range t.windows {
-				row = append(row, min(t.begin(window, r, k), row[2]))
+				in := t.window(window, r, p)
+				row = append(row, in.From, in.To)
 			}
 			rows = append(rows, row)
 		}
 		if len(t.ranges) > 1 { // the whole range
-			row := []int64{int64(r), -1, t.ranges[r].To}
+			row := []int64{int64(r), -1}
 			for range t.windows {
-				row = append(row, t.ranges[r].From)
+				row = append(row, t.ranges[r].From, t.ranges[r].To)
 			}
 			rows = append(rows, row)
 		}
 	}
 	begins := make([]string, len(t.windows))
 	for i := range begins {
-		begins[i] = fmt.Sprintf("t >= begin_%d", i+1)
+		begins[i] = inWindow(i)
 	}
 	return t.step("placed", "each event in each window that it belongs to", table{
-		columns: []string{"*"}, from: from + "\nCROSS JOIN " + t.d.rows("windows", columns, rows), where: []string{either(begins...), "t < until"},
+		columns: []string{"*"}, from: from + "\nCROSS JOIN " + t.d.rows("windows", columns, rows), where: []string{either(begins...)},
 	}), []string{"side", "period"}
 }
 
@@ -358,7 +370,7 @@ func (t *trend) series(from string, keys []string) string {
 		columns = append(columns, "side", "period")
 	case t.isDivided():
 		order = append(order, "period")
-		columns = append(columns, t.calendar(0, t.ranges[0].periods).start("period")+" AS period_start")
+		columns = append(columns, t.calendar(0, t.periods).start("period")+" AS period_start")
 	}
 	if len(keys) > 0 {
 		order = append([]string{"place"}, order...)
@@ -435,71 +447,19 @@ func (t *trend) withTotals(own, totals string) string {
 	return t.step("with_totals", "", table{columns: columns, from: from})
 }
 
-// addRanges finds the ranges and their periods.
-func (t *trend) addRanges() {
-	of := Translation{Query: t.q, From: t.from, To: t.to}
-	t.ranges = []trendRange{{Period{t.from, t.to}, of.Periods()}}
-	if t.q.Comparison == nil {
-		return
+// window returns the time of the events that count for a period, in the range of the query or, for r = 1, in the compared one.
+func (t *trend) window(w parser.Window, r int, period Period) parser.Span {
+	if r == 1 {
+		return t.timeline.ComparedWindow(parser.Span(period), w)
 	}
-	from, to := t.q.ComparedTimes(t.now)
-	other := trendRange{Period: Period{from, to}}
-	of.From, of.To = from, to
-	if t.q.Every.IsZero() || t.q.Every.FollowsCalendar() {
-		other.periods = of.Periods()
-	} else { // as far from the beginning of their range as their counterparts
-		for _, p := range t.ranges[0].periods {
-			other.periods = append(other.periods, Period{t.moved(p.From, from), t.moved(p.To, from)})
-		}
-		other.periods[0].From = from
-	}
-	t.ranges = append(t.ranges, other)
+	return t.timeline.Window(parser.Span(period), w)
 }
 
-// moved returns the time that is as far from the beginning of the other range as one is from that of the query.
-func (t *trend) moved(at, from int64) int64 {
-	if t.q.Every.Unit != parser.UnitDay && t.q.Every.Unit != parser.UnitWeek {
-		return from + at - t.from
-	}
-	return parser.Time{Local: true, Micros: t.clock(from) + t.clock(at) - t.clock(t.from)}.Resolve(t.q.Location())
-}
-
-// clock is a time as the clock of the query shows it.
-func (t *trend) clock(at int64) int64 {
-	_, offset := time.UnixMicro(at).In(t.q.Location()).Zone()
-	return at + int64(offset)*parser.Second
-}
-
-// begin returns where the window of a period begins.
-func (t *trend) begin(window parser.Window, r, k int) int64 {
-	in, p := &t.ranges[r], t.ranges[r].periods[k]
-	switch {
-	case window.Cumulative:
-		return in.From
-	case window.Rolling == 0:
-		return max(p.From, in.From)
-	}
-	earlier := func(end int64) int64 {
-		if window.Rolling%parser.Day != 0 {
-			return end - window.Rolling
-		}
-		return parser.Time{Local: true, Micros: t.clock(end) - window.Rolling}.Resolve(t.q.Location())
-	}
-	if r > 0 && !t.q.Every.FollowsCalendar() {
-		return t.moved(earlier(t.ranges[0].periods[k].To), in.From)
-	}
-	return earlier(p.To)
-}
-
-// reachOf is the time of the events that some measures count in a range.
-func (t *trend) reachOf(r int, measures []*measure) Period {
-	in := t.ranges[r].Period
-	for _, m := range measures {
-		for k := range t.ranges[r].periods {
-			if end := min(t.ranges[r].periods[k].To, t.ranges[r].To); t.ranges[r].periods[k].From < end {
-				in.From = min(in.From, t.begin(m.Window, r, k), end)
-			}
-		}
+// reachOf is the time of the events that a measure counts in a range.
+func (t *trend) reachOf(r int, m *measure) parser.Span {
+	in := t.ranges[r]
+	for _, p := range t.periods {
+		in.From = min(in.From, t.window(m.Window, r, p).From)
 	}
 	return in
 }

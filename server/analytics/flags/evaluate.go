@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,9 +32,9 @@ type Persons interface {
 	// FindPerson returns what is stored about the person with these IDs, one of which may be "": the traits at some paths.
 	// A path that ends with a dot stands for all below it.
 	FindPerson(userID, anonymousID string, paths []string) (Person, bool)
-	// Assign stores the variants of experiments that a person does not have yet. It returns the error of a node that does
+	// Assign stores the traits that a person does not have yet, by path. It returns the error of a node that does
 	// not lead if this one doesn't.
-	Assign(ctx context.Context, userID, anonymousID string, variants map[string]string) error
+	Assign(ctx context.Context, userID, anonymousID string, traits map[string]string) error
 	// MembersOf returns the people in a cohort.
 	MembersOf(ctx context.Context, cohort *parser.InCohort) (*query.Cohort, error)
 }
@@ -77,6 +78,7 @@ type Result struct {
 	Value      jsontext.Value
 	Reason     Reason
 	Experiment string // "" if the flag does not divide people in an experiment
+	Split      string // by which the person was assigned in the experiment, such as "control 90, new 10"; "" if that is not known
 	OnUse      bool   // the app records who sees the variant
 	// Err says why the flag has no value for this person, such as a cohort that cannot be read. Only Flag is set then.
 	Err  error
@@ -228,6 +230,7 @@ type evaluation struct {
 
 	id      string            // Person.FirstID, or that of a new person
 	has     map[string]string // variants by experiment that the person has
+	splits  map[string]string // by experiment: the split by which the person got that variant
 	failed  map[string]error  // by the name of a flag that has no value
 	results []Result
 	fresh   map[string]string // variants by experiment that the person would get, and does not have yet
@@ -244,7 +247,14 @@ func (e *evaluation) isNewUser() bool {
 
 // assign stores the fresh variants, and takes those that another evaluation has stored first.
 func (e *evaluation) assign(ctx context.Context) error {
-	if err := e.f.persons.Assign(ctx, e.who.UserID, e.who.AnonymousID, e.fresh); err != nil {
+	traits := map[string]string{}
+	for _, result := range e.results {
+		if variant, isFresh := e.fresh[result.Experiment]; isFresh {
+			traits[AssignmentPath(result.Experiment)] = variant
+			traits[AssignmentPath(result.Experiment+splitSuffix)] = result.Split
+		}
+	}
+	if err := e.f.persons.Assign(ctx, e.who.UserID, e.who.AnonymousID, traits); err != nil {
 		return fmt.Errorf("keep the variants of experiments: %w", err)
 	}
 	if err := e.run(ctx); err != nil || len(e.fresh) == 0 {
@@ -287,8 +297,12 @@ func (e *evaluation) run(ctx context.Context) error {
 			continue
 		}
 		result := r.flags[name].result(client.EvalFeature(ctx, name))
+		_, isAssigned := e.has[result.Experiment]
+		if isAssigned {
+			result.Split = e.splits[result.Experiment]
+		}
 		e.results = append(e.results, result)
-		if _, isAssigned := e.has[result.Experiment]; result.Experiment != "" && !isAssigned && r.keeps(&result) {
+		if result.Experiment != "" && !isAssigned && r.keeps(&result) {
 			if e.fresh == nil {
 				e.fresh = map[string]string{}
 			}
@@ -320,7 +334,7 @@ func (e *evaluation) attributes(ctx context.Context) map[string]any {
 	}
 	delete(attributes, cohortsAttribute)
 	e.id = cmp.Or(who.AnonymousID, who.UserID)
-	e.has = map[string]string{}
+	e.has, e.splits = map[string]string{}, map[string]string{}
 	if !who.isNobody() {
 		paths, experiments := e.rules.paths(e.names)
 		known, isKnown := e.f.persons.FindPerson(who.UserID, who.AnonymousID, paths)
@@ -329,9 +343,13 @@ func (e *evaluation) attributes(ctx context.Context) map[string]any {
 		}
 		for i := range known.Traits {
 			trait := &known.Traits[i]
-			if experiment, isAssignment := experiments[trait.Path]; isAssignment {
+			name, isAssignment := experiments[trait.Path]
+			switch experiment, isSplit := strings.CutSuffix(name, splitSuffix); {
+			case isSplit:
+				e.splits[experiment] = string(trait.Text)
+			case isAssignment:
 				e.has[experiment] = string(trait.Text)
-			} else {
+			default:
 				nested(attributes, trait.Path, scan.ValueOf(trait))
 			}
 		}
@@ -374,13 +392,17 @@ func (r *rules) paths(names []string) (paths []string, experiments map[string]st
 				experiments = map[string]string{}
 			}
 			experiment := r.flags[name].experiment(rule)
-			path := AssignmentPath(experiment)
-			experiments[path] = experiment
-			paths = append(paths, path)
+			for _, trait := range []string{experiment, experiment + splitSuffix} {
+				experiments[AssignmentPath(trait)] = trait
+				paths = append(paths, AssignmentPath(trait))
+			}
 		}
 	}
 	return paths, experiments
 }
+
+// splitSuffix makes the name of the trait with the split that gave a person their variant. No experiment has a slash in its name.
+const splitSuffix = "/split"
 
 // AssignmentPath is the path of the trait that holds the variant of an experiment that a person keeps.
 func AssignmentPath(experiment string) string {
@@ -454,6 +476,7 @@ func (c *compiled) result(found *growthbook.FeatureResult) Result {
 		result.Reason = Split
 		result.Experiment = c.experiment(rule)
 		result.OnUse = rule.OnUse
+		result.Split = rule.describeSplit()
 	}
 	return result
 }

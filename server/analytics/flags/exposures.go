@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// ExposureEvent is the name of the events that say who is in an experiment. Their properties are experiment and variant.
+// ExposureEvent is the name of the events that say who is in an experiment. Their properties are experiment, variant and assignedSplit.
 const ExposureEvent = "experiment_viewed"
 
 // Exposure says that somebody is in an experiment.
@@ -18,6 +18,7 @@ type Exposure struct {
 	EventID    string
 	Experiment string
 	Variant    string
+	Split      string
 }
 
 // maxExposed is how many exposures a node remembers. Others are stored again, and found to be duplicates.
@@ -65,7 +66,7 @@ func (f *Flags) expose(ctx context.Context, e *evaluation, first int, isUse bool
 			continue
 		}
 		ids = append(ids, id)
-		exposures = append(exposures, Exposure{id.String(), result.Experiment, result.Variant})
+		exposures = append(exposures, Exposure{id.String(), result.Experiment, result.Variant, result.Split})
 	}
 	if len(exposures) == 0 {
 		return nil

@@ -13,6 +13,8 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -153,6 +155,15 @@ func (r *Rule) isPersonal() bool { return !r.Recompute && r.Unit == "" }
 
 // keeps reports whether people keep their variant of the experiment.
 func (r *Rule) keeps() bool { return r.IsExperiment() && r.isPersonal() }
+
+// describeSplit returns the split in the form that experiment queries read; see parser.AssignedSplit.
+func (r *Rule) describeSplit() string {
+	shares := make([]string, len(r.Split))
+	for i, share := range r.Split {
+		shares[i] = share.Variant + " " + strconv.FormatFloat(share.Percent, 'f', -1, 64)
+	}
+	return strings.Join(shares, ", ")
+}
 
 // Step is the share of people from a time on.
 type Step struct {

@@ -117,6 +117,7 @@ func (a *API) storeExposures(ctx context.Context, who *Subject, exposures []Expo
 	type properties struct {
 		Experiment string `json:"experiment"`
 		Variant    string `json:"variant"`
+		Split      string `json:"assignedSplit,omitzero"`
 	}
 	type exposureEvent struct {
 		EventID     string     `json:"eventId"`
@@ -127,7 +128,7 @@ func (a *API) storeExposures(ctx context.Context, who *Subject, exposures []Expo
 	}
 	events := make([]exposureEvent, len(exposures))
 	for i, x := range exposures {
-		events[i] = exposureEvent{x.EventID, ExposureEvent, who.UserID, who.AnonymousID, properties{x.Experiment, x.Variant}}
+		events[i] = exposureEvent{x.EventID, ExposureEvent, who.UserID, who.AnonymousID, properties{x.Experiment, x.Variant, x.Split}}
 	}
 	batch, err := json.Marshal(events)
 	if err != nil {

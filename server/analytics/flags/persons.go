@@ -39,7 +39,7 @@ func (p storedPersons) FindPerson(userID, anonymousID string, paths []string) (P
 }
 
 // Assign implements Persons.
-func (p storedPersons) Assign(ctx context.Context, userID, anonymousID string, variants map[string]string) error {
+func (p storedPersons) Assign(ctx context.Context, userID, anonymousID string, traits map[string]string) error {
 	call := person.IdentifyCall{}
 	if userID != "" {
 		call.UserID = []byte(userID)
@@ -47,8 +47,8 @@ func (p storedPersons) Assign(ctx context.Context, userID, anonymousID string, v
 	if anonymousID != "" {
 		call.AnonymousID = []byte(anonymousID)
 	}
-	for experiment, variant := range variants {
-		call.Traits = append(call.Traits, event.Leaf{Path: AssignmentPath(experiment), Kind: batch.KindString, Text: []byte(variant)})
+	for path, value := range traits {
+		call.Traits = append(call.Traits, event.Leaf{Path: path, Kind: batch.KindString, Text: []byte(value)})
 	}
 	slices.SortFunc(call.Traits, func(a, b event.Leaf) int { return strings.Compare(a.Path, b.Path) })
 	_, _, err := p.Store.Propose(ctx, engine.AssignEntry(call))

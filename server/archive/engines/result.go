@@ -814,11 +814,12 @@ func (r *reader) experiment(rows []row) *query.ExperimentResult {
 	for _, x := range rows {
 		goal := x.int(0)
 		if goal == 0 {
-			multiple = x.int(5)
+			multiple = x.int(6)
 			continue
 		}
+		split, _ := x[5].(string)
 		responses[goal-1] = append(responses[goal-1], query.Response{
-			Variant: r.Key(0, x[1]), Converted: x.int(2) > 0, Value: x.number(3), Before: x.number(4), Persons: x.int(5),
+			Variant: r.Key(0, x[1]), Converted: x.int(2) > 0, Value: x.number(3), Before: x.number(4), Split: split, Persons: x.int(6),
 		})
 	}
 	a := experiment.NewResult(r.q, responses, multiple)

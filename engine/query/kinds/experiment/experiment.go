@@ -26,7 +26,7 @@ type Result struct {
 	Goals []GoalResult `json:"goals,omitempty"`
 	// Guardrails are what the variants must not make worse.
 	Guardrails []GuardrailResult `json:"guardrails,omitempty"`
-	// SRM is the p-value of a sample ratio mismatch: that persons were distributed as `split` says, or evenly.
+	// SRM is the p-value of a sample ratio mismatch: that persons were distributed as the split says that assigned them.
 	SRM *float64 `json:"srm_p_value"`
 	// Multiple counts persons who saw two variants. Variants does not include them.
 	Multiple int `json:"multiple_variants"`
@@ -90,8 +90,8 @@ var Kind = kinds.Define(newPlan)
 type plan struct {
 	*source.Source
 	exposure *source.Selection
-	variant  scan.Field
-	goals    []target // one for each of parser.Experiment.Targets
+	fields   []scan.Field // of exposures: the variant and, if any are recorded, the split
+	goals    []target     // one for each of parser.Experiment.Targets
 }
 
 type target struct {
@@ -112,7 +112,10 @@ func newPlan(src *source.Source) (x *plan, err error) {
 		}
 		x.goals = append(x.goals, target{events, x.NumberField(goal.Value, events)})
 	}
-	x.variant = x.Field(&ex.Variant)
+	x.fields = []scan.Field{x.Field(&ex.Variant)}
+	if split := ex.SplitField(); ex.SplitBy != nil || x.HasField(split) {
+		x.fields = append(x.fields, x.Field(split))
+	}
 	return x, nil
 }
 
@@ -125,6 +128,7 @@ type partial struct {
 // tally is what some persons of one variant did for a goal.
 type tally struct {
 	Variant          any
+	Split            string // by which they were assigned; "" if it is not recorded
 	Users, Converted int
 	Responses        []response // of the persons who have one other than 0
 }
@@ -163,12 +167,15 @@ func (x *plan) Finish(whole *partial) (*Result, error) {
 		slices.SortFunc(variants.List, func(p, q Variant) int { return value.Compare(p.Name, q.Name) })
 		measured[i] = variants.List
 	}
-	return x.compareGoals(measured, whole.Multiple), nil
+	a := x.compareGoals(measured, whole.Multiple)
+	a.SRM = x.sampleRatio(a.Variants, whole.Goals[0])
+	return a, nil
 }
 
 // Response is what some persons of a variant did for a goal.
 type Response struct {
-	Variant   any // as in Variant.Name
+	Variant   any    // as in Variant.Name
+	Split     string // the value of parser.Experiment.SplitField
 	Persons   int
 	Converted bool    // they reached the goal after the exposure
 	Value     float64 // the sum of each person's values, or 1 if the goal has none and they reached it
@@ -181,7 +188,7 @@ func NewResult(q *parser.Query, responses [][]Response, multiple int) *Result {
 	whole := &partial{Goals: make([][]tally, len(responses)), Multiple: multiple}
 	for goal := range responses {
 		for _, r := range responses[goal] {
-			t := tally{Variant: r.Variant, Users: r.Persons}
+			t := tally{Variant: r.Variant, Split: r.Split, Users: r.Persons}
 			if r.Converted {
 				t.Converted = r.Persons
 			}
@@ -215,7 +222,6 @@ func (x *plan) compareGoals(measured [][]Variant, multiple int) *Result {
 	for i := range ex.Guardrails {
 		a.Guardrails = append(a.Guardrails, x.guardrail(measured[len(goals)+i], &ex.Guardrails[i], control))
 	}
-	a.SRM = x.sampleRatio(a.Variants)
 	return a
 }
 
@@ -236,35 +242,6 @@ func (x *plan) guardrail(variants []Variant, g *parser.Guardrail, control int) (
 		r.Harmed = r.Harmed || v.Harmed
 	}
 	return r
-}
-
-// sampleRatio returns the p-value of the distribution of persons; nil without several variants.
-func (x *plan) sampleRatio(variants []Variant) *float64 {
-	split := x.Query.Experiment.Split
-	var users []int
-	var weights []float64
-	for i := range split {
-		n := 0
-		if k := slices.IndexFunc(variants, func(v Variant) bool { return isLiteral(v.Name, &split[i].Variant) }); k >= 0 {
-			n = variants[k].Users
-		}
-		users = append(users, n)
-		weights = append(weights, split[i].Weight)
-	}
-	for i := range variants {
-		switch {
-		case len(split) == 0:
-			users = append(users, variants[i].Users)
-			weights = append(weights, 1)
-		case !slices.ContainsFunc(split, func(s parser.Share) bool { return isLiteral(variants[i].Name, &s.Variant) }):
-			x.Warn("the variant %v is not in `split`, so it is not in the check of the distribution", variants[i].Name)
-		}
-	}
-	if len(variants) == 0 || len(users) < 2 || !slices.ContainsFunc(users, func(n int) bool { return n > 0 }) {
-		return nil
-	}
-	p := sampleRatioPValue(users, weights)
-	return &p
 }
 
 // measureGoal returns what the persons of each variant did, and the number of persons who saw several.
@@ -290,8 +267,8 @@ func (x *plan) measureGoal(goal target) (tallies []tally, multiple int, err erro
 	hasResponses := goal.value != nil || ex.Cuped > 0
 	err = x.Parallel(ranges, func(i int, w *scan.Worker) error {
 		p := &parts[i]
-		p.groups = scan.NewTuples(1)
-		g := &scan.Gather{Fields: []scan.Field{x.variant}, Groups: p.groups, Value: goal.value}
+		p.groups = scan.NewTuples(len(x.fields))
+		g := &scan.Gather{Fields: x.fields, Groups: p.groups, Value: goal.value}
 		var err error
 		if g.Wanted, err = x.PersonsWith(w, days, x.exposure, x.Times(), sels...); err != nil {
 			return err
@@ -305,7 +282,12 @@ func (x *plan) measureGoal(goal target) (tallies []tally, multiple int, err erro
 				return nil
 			}
 			for int(tag) >= len(p.variants) {
-				p.variants = append(p.variants, tally{Variant: p.groups.Values(uint32(len(p.variants)))[0]})
+				values := p.groups.Values(uint32(len(p.variants)))
+				t := tally{Variant: values[0]}
+				if len(values) > 1 {
+					t.Split, _ = values[1].(string)
+				}
+				p.variants = append(p.variants, t)
 			}
 			v := &p.variants[tag]
 			v.Users++
@@ -334,12 +316,12 @@ func (x *plan) firstExposure(events []kernel.Event, groups *scan.Tuples) (tag ui
 	at = -1
 	for i := range events {
 		e := &events[i]
-		if e.Steps&exposureBit == 0 || e.Time < x.From || e.Time >= x.To || !groups.NonEmpty(e.Tag) {
+		if e.Steps&exposureBit == 0 || e.Time < x.From || e.Time >= x.To || !groups.HasValue(e.Tag, 0) {
 			continue
 		}
 		if at < 0 {
 			tag, at = e.Tag, i
-		} else if e.Tag != tag {
+		} else if groups.Part(e.Tag, 0) != groups.Part(tag, 0) {
 			several = true
 		}
 	}

@@ -1,10 +1,12 @@
 package experiment
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -213,6 +215,16 @@ func TestSampleRatioMatchesSciPy(t *testing.T) {
 		{[]int{90, 10, 0}, []float64{8, 1, 1}, 0.0036065631360157305},
 		{[]int{700, 200, 100}, []float64{7.5, 1.5, 1}, 4.539992976248486e-05},
 	} {
-		require.InEpsilon(t, c.p, sampleRatioPValue(c.users, c.weights), 1e-9)
+		var variants []Variant
+		var tallies []tally
+		var shares []string
+		for i, weight := range c.weights {
+			shares = append(shares, fmt.Sprint(i, " ", weight))
+		}
+		for i, users := range c.users {
+			variants = append(variants, Variant{Name: fmt.Sprint(i)})
+			tallies = append(tallies, tally{Variant: fmt.Sprint(i), Users: users, Split: strings.Join(shares, ", ")})
+		}
+		require.InEpsilon(t, c.p, *new(plan).sampleRatio(variants, tallies), 1e-9)
 	}
 }

@@ -64,22 +64,3 @@ func logBeta(a, b float64) float64 {
 	z, _ := math.Lgamma(a + b)
 	return x + y - z
 }
-
-// sampleRatioPValue is the p-value of a chi-square test that persons were distributed by some weights.
-func sampleRatioPValue(users []int, weights []float64) float64 {
-	total := 0
-	for _, n := range users {
-		total += n
-	}
-	ofAll := 0.0
-	for _, w := range weights {
-		ofAll += w
-	}
-	chi := 0.0
-	for i, n := range users {
-		want := float64(total) * (weights[i] / ofAll)
-		d := float64(n) - want
-		chi += d * d / want
-	}
-	return mathext.GammaIncRegComp(float64(len(users)-1)/2, chi/2) // the upper tail of chi-squared
-}

@@ -68,14 +68,14 @@ func wholeRange(m *windowed) partRange { return m.all }
 
 func inPeriod(i int) func(*windowed) partRange { return func(m *windowed) partRange { return m.of[i] } }
 
-// countPersons notes how many persons are behind each point of a series, to hide small numbers when all groups are known. begun and
-// compared are how many points have a value of their own and one to compare with.
-func (x *plan) countPersons(out *Series, s seriesData, group, begun, compared int) {
+// countPersons notes how many persons are behind each point of a series, to hide small numbers when all groups are known. begun is
+// how many points have a value.
+func (x *plan) countPersons(out *Series, s seriesData, group, begun int) {
 	if x.Least == 0 {
 		return
 	}
 	for i := range begun {
-		out.persons = append(out.persons, s.personsIn(0, group, inPeriod(i)))
+		out.persons = append(out.persons, s.personsIn(current, group, inPeriod(i)))
 	}
 	for i := begun; i < len(out.Points); i++ {
 		out.Points[i].Value = nil // events dated in the future
@@ -83,14 +83,14 @@ func (x *plan) countPersons(out *Series, s seriesData, group, begun, compared in
 	if len(s.ranges) == 1 {
 		return
 	}
-	for i := range compared {
-		out.previous = append(out.previous, s.personsIn(1, group, inPeriod(i)))
+	for i := range out.Points {
+		out.previous = append(out.previous, s.personsIn(previous, group, inPeriod(i)))
 	}
-	if x.TooFew(s.personsIn(0, group, wholeRange)) {
+	if x.TooFew(s.personsIn(current, group, wholeRange)) {
 		out.Total = nil
 		out.Change = nil
 	}
-	if x.TooFew(s.personsIn(1, group, wholeRange)) {
+	if x.TooFew(s.personsIn(previous, group, wholeRange)) {
 		out.PreviousTotal = nil
 		out.Change = nil
 	}

@@ -58,10 +58,18 @@ var Kind = kinds.Define(newPlan)
 
 type plan struct {
 	*source.Source
-	ranges []measuredRange
+	periods  *source.Periods
+	timeline *parser.Timeline
+	sides    int // 2 with `compare`, else 1
 	// measurements are those of all series, measures and ranges. With small groups hidden, each is followed by one of its persons.
 	measurements []measurement
 }
+
+// The sides of a comparison.
+const (
+	current = iota
+	previous
+)
 
 type measurement struct {
 	measure.Measurement
@@ -69,8 +77,11 @@ type measurement struct {
 }
 
 func newPlan(src *source.Source) (x *plan, err error) {
-	x = &plan{Source: src}
-	if x.ranges, err = x.trendRanges(); err != nil {
+	x = &plan{Source: src, timeline: src.Query.Timeline(src.Now), sides: 1}
+	if x.Query.Comparison != nil {
+		x.sides = 2
+	}
+	if x.periods, err = x.Periods(); err != nil {
 		return nil, err
 	}
 	for _, s := range x.Query.Trend.Series {
@@ -109,13 +120,12 @@ func (x *plan) planMeasure(m *parser.Measure) error {
 	if m.Total {
 		by = nil
 	}
-	for r := range x.ranges {
-		w, err := x.windows(m.Window, x.ranges, r)
+	for side := range x.sides {
+		w, err := x.windows(m.Window, side)
 		if err != nil {
 			return err
 		}
-		times := scan.Times{From: w.from, To: x.ranges[r].To}
-		x.measurements = append(x.measurements, measurement{measure.Measurement{Measure: m, Selection: sel, Times: times, By: by, Periods: w.parts}, w})
+		x.measurements = append(x.measurements, measurement{measure.Measurement{Measure: m, Selection: sel, Times: w.times, By: by, Periods: w.parts}, w})
 	}
 	return nil
 }
@@ -124,6 +134,8 @@ func (x *plan) planMeasure(m *parser.Measure) error {
 type partial struct {
 	Groups *scan.Tuples
 	Cells  []*measure.Cells
+	// Other has one group for each measurement, with the events of the groups that are not listed. Only Refine sets it.
+	Other []*measure.Cells
 }
 
 func (x *plan) Partial() (p *partial, err error) {
@@ -145,9 +157,15 @@ func (x *plan) Merge(parts []*partial) *partial {
 	for i, m := range x.measurements {
 		cells := measure.NewCells(x.Source, m.Measure, m.Periods.Len())
 		for _, p := range parts {
-			if m.Total {
+			switch {
+			case p.Other != nil:
+				if len(sum.Other) == i {
+					sum.Other = append(sum.Other, measure.NewCells(x.Source, m.Measure, m.Periods.Len()))
+				}
+				sum.Other[i].MergeGroup(0, 0, p.Other[i], 0)
+			case m.Total:
 				cells.MergeGroup(0, 0, p.Cells[i], 0)
-			} else {
+			default:
 				cells.MergeGroups(sum.Groups, 0, p.Cells[i], p.Groups)
 			}
 		}
@@ -156,22 +174,74 @@ func (x *plan) Merge(parts []*partial) *partial {
 	return sum
 }
 
+// IsEnough implements kinds.Refiner. An order with five rare products is in five groups, but only once in "other". So with a
+// breakdown by the members of a list, that group is not the sum of its parts.
+func (x *plan) IsEnough(p *partial) bool {
+	if !slices.ContainsFunc(x.ByFields(), func(f scan.Field) bool { return f.ArrayPath() != "" }) {
+		return true
+	}
+	_, rest := x.trendGroups(x.seriesData(p), p.Groups, new(x.Guard))
+	return len(rest) < 2
+}
+
+// Refine implements kinds.Refiner. It reads the events again, now that the listed groups are known.
+func (x *plan) Refine(whole *partial) (*partial, error) {
+	listed, _ := x.trendGroups(x.seriesData(whole), whole.Groups, new(x.Guard))
+	except := map[string]bool{}
+	for _, g := range listed {
+		except[result.KeyString(g.key)] = true
+	}
+	p := &partial{}
+	for _, m := range x.measurements {
+		cells := measure.NewCells(x.Source, m.Measure, m.Periods.Len())
+		if !m.Total {
+			m.Except = except
+			groups := scan.NewTuples(len(m.By))
+			found, err := measure.Run(x.Source, m.Measurement, groups)
+			if err != nil {
+				return nil, err
+			}
+			for g := range found.GroupCount() {
+				cells.MergeGroup(0, 0, found, g)
+			}
+		}
+		p.Other = append(p.Other, cells)
+	}
+	return p, nil
+}
+
 func (x *plan) Finish(p *partial) (*Result, error) {
 	a := &Result{Series: []Series{}, By: x.ByNames()}
-	if len(x.ranges) > 1 {
-		a.Previous = &result.TimeRange{From: x.FormatLocal(x.ranges[1].From), To: x.FormatLocal(x.ranges[1].To)}
+	if compared := x.timeline.Compared; x.sides > 1 {
+		a.Previous = &result.TimeRange{From: x.FormatLocal(compared.From), To: x.FormatLocal(compared.To)}
 	}
+	all := x.seriesData(p)
+	listed, others := x.trendGroups(all, p.Groups, &x.Guard)
+	for i := range x.Query.By {
+		x.WarnOfLists(&x.Query.By[i].Field, len(listed), func(g int) any { return listed[g].key[i] })
+	}
+	for _, s := range all {
+		x.trendSeries(a, s, listed, others)
+	}
+	return a, x.Err()
+}
+
+// seriesData sorts the cells of all measurements by series.
+func (x *plan) seriesData(p *partial) (all []seriesData) {
 	next := 0
 	take := func(byRange [][]*windowed) {
 		for r := range byRange {
 			m := &x.measurements[next]
-			byRange[r] = append(byRange[r], &windowed{Cells: p.Cells[next], windows: m.windows, isTotal: m.Total, stop: x.Err})
+			w := &windowed{Cells: p.Cells[next], windows: m.windows, isTotal: m.Total, stop: x.Err}
+			if p.Other != nil {
+				w.other = p.Other[next]
+			}
+			byRange[r] = append(byRange[r], w)
 			next++
 		}
 	}
-	var all []seriesData
 	for i := range x.Query.Trend.Series {
-		data := seriesData{Series: &x.Query.Trend.Series[i], ranges: make([][]*windowed, len(x.ranges)), persons: make([][]*windowed, len(x.ranges))}
+		data := seriesData{Series: &x.Query.Trend.Series[i], ranges: make([][]*windowed, x.sides), persons: make([][]*windowed, x.sides)}
 		for range data.Measures {
 			take(data.ranges)
 			if x.Least > 0 {
@@ -180,14 +250,7 @@ func (x *plan) Finish(p *partial) (*Result, error) {
 		}
 		all = append(all, data)
 	}
-	listed, others := x.trendGroups(all, p.Groups)
-	for i := range x.Query.By {
-		x.WarnOfLists(&x.Query.By[i].Field, len(listed), func(g int) any { return listed[g].key[i] })
-	}
-	for _, s := range all {
-		x.trendSeries(a, s, listed, others, x.ranges)
-	}
-	return a, x.Err()
+	return all
 }
 
 // seriesData is one series of a trend: the values of its measures in the range of the query, and in the one that it is
@@ -283,7 +346,7 @@ type trendGroup struct {
 
 // trendGroups returns the groups of all series, the largest first, and those that are "other". All series show the same
 // groups, so that they can be compared.
-func (x *plan) trendGroups(all []seriesData, groups *scan.Tuples) (listed, rest []trendGroup) {
+func (x *plan) trendGroups(all []seriesData, groups *scan.Tuples, guard *result.Guard) (listed, rest []trendGroup) {
 	if len(x.Query.By) == 0 {
 		return []trendGroup{{key: []any{}}}, nil
 	}
@@ -291,19 +354,19 @@ func (x *plan) trendGroups(all []seriesData, groups *scan.Tuples) (listed, rest 
 	for g := range ordered {
 		ordered[g] = trendGroup{index: g, key: groups.Values(uint32(g))}
 		for _, s := range all {
-			ordered[g].size += s.size(0, g)
+			ordered[g].size += s.size(current, g)
 			if len(s.ranges) > 1 {
-				ordered[g].previous += s.size(1, g)
+				ordered[g].previous += s.size(previous, g)
 			}
 		}
 	}
 	slices.SortFunc(ordered, func(p, q trendGroup) int {
 		return cmp.Or(cmp.Compare(q.size, p.size), cmp.Compare(q.previous, p.previous), value.CompareKeys(p.key, q.key))
 	})
-	listed, rest = result.ListGroups(&x.Guard, ordered, func(g trendGroup) int {
+	listed, rest = result.ListGroups(guard, ordered, func(g trendGroup) int {
 		fewest := math.MaxInt
 		for _, s := range all {
-			fewest = min(fewest, s.personsIn(0, g.index, wholeRange))
+			fewest = min(fewest, s.personsIn(current, g.index, wholeRange))
 		}
 		return fewest
 	})
@@ -312,21 +375,21 @@ func (x *plan) trendGroups(all []seriesData, groups *scan.Tuples) (listed, rest 
 }
 
 // trendSeries appends one series for each listed group, and one for the rest.
-func (x *plan) trendSeries(a *Result, s seriesData, listed, rest []trendGroup, ranges []measuredRange) {
+func (x *plan) trendSeries(a *Result, s seriesData, listed, rest []trendGroup) {
 	for _, g := range listed {
-		a.Series = append(a.Series, x.oneSeries(s, g, ranges))
+		a.Series = append(a.Series, x.oneSeries(s, g))
 	}
 	if len(rest) == 0 {
 		return
 	}
-	other := x.oneSeries(s.together(rest), trendGroup{key: result.OtherKey(len(x.Query.By))}, ranges)
+	other := x.oneSeries(s.together(rest), trendGroup{key: result.OtherKey(len(x.Query.By))})
 	other.Other = true
 	a.Series = append(a.Series, other)
 }
 
 // oneSeries returns the series of a group.
-func (x *plan) oneSeries(s seriesData, g trendGroup, ranges []measuredRange) Series {
-	b := ranges[0].periods
+func (x *plan) oneSeries(s seriesData, g trendGroup) Series {
+	b := x.periods
 	out := Series{Measure: s.Label(), Key: g.key, Points: make([]Point, b.Len())}
 	if s.Name == "" {
 		out.Event = s.Measures[0].Of.Label()
@@ -339,21 +402,21 @@ func (x *plan) oneSeries(s seriesData, g trendGroup, ranges []measuredRange) Ser
 		out.Points[i].T = x.FormatLocal(b.Starts[i])
 		out.Points[i].InProgress = x.InProgress(b, i)
 		if i < begun || s.has(g.index, i) {
-			out.Points[i].Value = s.at(0, g.index, i)
+			out.Points[i].Value = s.at(current, g.index, i)
 		}
 	}
-	if len(ranges) == 1 {
-		x.countPersons(&out, s, g.index, begun, 0)
+	if x.sides == 1 {
+		x.countPersons(&out, s, g.index, begun)
 		return out
 	}
-	compared := ranges[1].periods
-	for i := range min(b.Len(), compared.Len()) {
-		if compared.Starts[i] < compared.Starts[i+1] {
-			out.Points[i].Previous = s.at(1, g.index, i)
+	for i := range out.Points {
+		period := parser.Span{From: b.Starts[i], To: b.Starts[i+1]}
+		if !x.timeline.ComparedWindow(period, parser.Window{}).IsEmpty() {
+			out.Points[i].Previous = s.at(previous, g.index, i)
 		}
 	}
-	out.Total, out.PreviousTotal = s.total(0, g.index), s.total(1, g.index)
+	out.Total, out.PreviousTotal = s.total(current, g.index), s.total(previous, g.index)
 	out.Change = result.RelativeChange(out.PreviousTotal, out.Total)
-	x.countPersons(&out, s, g.index, begun, min(b.Len(), compared.Len()))
+	x.countPersons(&out, s, g.index, begun)
 	return out
 }

@@ -8,6 +8,7 @@ import (
 	"spoor/engine/query/measure"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/result"
+	"spoor/engine/query/scan"
 	"spoor/engine/query/source"
 )
 
@@ -17,80 +18,64 @@ type windows struct {
 	of    []partRange // of each period: the events that count
 	own   []partRange // of each period: the events in it
 	all   partRange   // the time range
-	from  int64       // of the first event that counts
+	times scan.Times  // of all events that count
 }
 
 // partRange is the parts [from, to).
 type partRange struct{ from, to int }
 
-// windows returns the windows of a measure in one of the ranges of a trend.
-func (x *plan) windows(w parser.Window, ranges []measuredRange, r int) (*windows, error) {
-	in := &ranges[r]
-	if w == (parser.Window{}) {
-		return plainWindows(in), nil
+// windows returns the windows of a measure in the range of the query, or in the one that it is compared with.
+func (x *plan) windows(w parser.Window, side int) (*windows, error) {
+	if w == (parser.Window{}) && side == current {
+		return x.plainWindows(), nil
 	}
-	n := in.periods.Len()
-	starts := make([]int64, n)
-	for i := range starts {
-		starts[i] = in.From
-		if w.Cumulative {
-			continue
-		}
-		starts[i] = x.earlier(in.periods.Starts[i+1], w.Rolling)
-		// The last period of a compared range can be cut off. Its window begins where that of its counterpart does.
-		if current := ranges[0].periods; r > 0 && i < current.Len() && !x.Query.Every.FollowsCalendar() {
-			starts[i] = x.moved(x.earlier(current.Starts[i+1], w.Rolling), in.Times)
-		}
+	whole, window := x.timeline.Range, x.timeline.Window
+	if side == previous {
+		whole, window = x.timeline.Compared, x.timeline.ComparedWindow
 	}
-	ends := make([]int64, n)
-	bounds := []int64{in.From, in.To}
-	for i := range ends {
-		ends[i] = min(in.periods.Starts[i+1], in.To)
-		starts[i] = min(starts[i], ends[i])
-		bounds = append(bounds, starts[i], ends[i])
+	n := x.periods.Len()
+	counted, own := make([]parser.Span, n), make([]parser.Span, n)
+	bounds := []int64{whole.From, whole.To}
+	for i := range n {
+		period := parser.Span{From: x.periods.Starts[i], To: x.periods.Starts[i+1]}
+		counted[i], own[i] = window(period, w), window(period, parser.Window{})
+		bounds = append(bounds, counted[i].From, counted[i].To)
 	}
 	slices.Sort(bounds)
 	bounds = slices.Compact(bounds)
-	if len(bounds) > x.Limits.Buckets {
+	if w != (parser.Window{}) && len(bounds) > x.Limits.Buckets {
 		return nil, result.Errorf(result.ErrTooMuch, "the windows have more than %d different parts; use longer periods or a shorter range", x.Limits.Buckets)
 	}
-	out := &windows{parts: source.NewPeriods(bounds), from: bounds[0]}
-	at := func(t int64) int {
-		i, _ := slices.BinarySearch(bounds, t)
-		return i
+	partsOf := func(s parser.Span) (in partRange) {
+		in.from, _ = slices.BinarySearch(bounds, s.From)
+		in.to, _ = slices.BinarySearch(bounds, s.To)
+		return partRange{min(in.from, len(bounds)-1), min(in.to, len(bounds)-1)}
 	}
-	out.all = partRange{at(in.From), at(in.To)}
+	out := &windows{parts: source.NewPeriods(bounds), all: partsOf(whole), times: scan.Times{From: bounds[0], To: whole.To}}
 	for i := range n {
-		out.of = append(out.of, partRange{at(starts[i]), at(ends[i])})
-		out.own = append(out.own, partRange{at(max(in.periods.Starts[i], in.From)), at(ends[i])})
+		out.of = append(out.of, partsOf(counted[i]))
+		out.own = append(out.own, partsOf(own[i]))
 	}
 	return out, nil
 }
 
 // plainWindows are the periods themselves.
-func plainWindows(in *measuredRange) *windows {
-	w := &windows{parts: in.periods, all: partRange{0, in.periods.Len()}, from: in.From}
-	for i := range in.periods.Len() {
+func (x *plan) plainWindows() *windows {
+	w := &windows{parts: x.periods, all: partRange{0, x.periods.Len()}, times: x.Times()}
+	for i := range x.periods.Len() {
 		w.of = append(w.of, partRange{i, i + 1})
 	}
 	w.own = w.of
 	return w
 }
 
-// earlier returns the time that a duration goes back to. Days are those of the calendar.
-func (x *plan) earlier(t, duration int64) int64 {
-	if duration%parser.Day != 0 {
-		return t - duration
-	}
-	return parser.Time{Local: true, Micros: localMicros(t, x.Location) - duration}.Resolve(x.Location)
-}
-
 // windowed is a measure in its windows.
 type windowed struct {
 	*measure.Cells
 	*windows
-	isTotal bool         // it is about all groups together
-	stop    func() error // an error ends the work: long windows over short periods take a while
+	isTotal bool           // it is about all groups together
+	other   *measure.Cells // of the groups that are not listed, if merging them would count events twice
+	stop    func() error   // an error ends the work: long windows over short periods take a while
 	// sum is what the windows that begin with the same part have in common, of one group.
 	sum struct {
 		cells *measure.Cells
@@ -170,6 +155,9 @@ func (m *windowed) cellOver(group int, in partRange) (c *measure.Cells, i int) {
 func (m *windowed) together(groups []trendGroup) *windowed {
 	if m.isTotal {
 		return m
+	}
+	if m.other != nil {
+		return &windowed{Cells: m.other, windows: m.windows, stop: m.stop}
 	}
 	one := m.Like(m.PeriodCount)
 	for _, g := range groups {

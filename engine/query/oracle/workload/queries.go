@@ -101,6 +101,9 @@ func (q *questions) compare() {
 	default:
 		q.add("compare %s", q.pick("yesterday", "last week", "last month", "last quarter", "last year"))
 	}
+	if q.chance(15) {
+		q.add("match weekday")
+	}
 }
 
 func instant(micros int64) string {
@@ -410,7 +413,7 @@ func (q *questions) trend() {
 	}
 	q.add("trend %s", strings.Join(series, ", "))
 	if q.chance(25) {
-		q.add("by %s", q.breakdown())
+		q.add("by %s%s", q.breakdown(), q.pick("", " limit 1", " limit 2"))
 	} else {
 		q.by(50)
 	}
