@@ -165,7 +165,7 @@ export function randomQuery(random: (n: number) => number): string {
       `experiment properties.variant goal ${event()} exposure ${event()}` +
       maybe(() => 'control ' + pick(['"control"', 'true', '1'])) +
       maybe(() => `guardrail ${event()}, ${event()} value price cap p99.5 falling`) +
-      maybe(() => 'split "control" 50, true 25.5, 3 1') +
+      maybe(() => 'split "control" 50, true 25.5, 3 1 by user."$experiment/a/split"') +
       maybe(() => 'within 7d'),
     () => `top ${pick(fields)} of ${event()}` + maybe(() => 'limit 5'),
     () => `histogram ${pick(['price', 'count per user', 'sum(price) per user'])} of ${event()}`,

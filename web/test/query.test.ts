@@ -44,6 +44,7 @@ describe('parse and print', () => {
     ['sessions last 3 months', 'sessions last 3 months'],
     ['trend count of a compare last 7d', 'trend count of a last 7d compare'],
     ['trend count of a today compare last week', 'trend count of a today compare last week'],
+    ['trend count of a compare match weekday last 7d', 'trend count of a last 7d compare match weekday'],
     ['trend count of a today compare yesterday tz "UTC"', 'trend count of a today compare yesterday'],
     ['paths from ("2026-05-01") depth 2', 'paths from ("2026-05-01") depth 2 last 30d'],
     [

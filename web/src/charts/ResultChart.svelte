@@ -90,12 +90,14 @@
     funnel: FunnelResult,
     { step, droppedOff, group }: { step: number; droppedOff: boolean; group?: number },
   ) {
-    const key = group === undefined ? undefined : funnel.groups![group]!.key
+    const chosen = group === undefined ? undefined : funnel.groups![group]!
     const args = new URLSearchParams({ step: String(step) })
     if (droppedOff) args.set('lost', '1')
-    if (key) args.set('group', JSON.stringify(key))
+    if (chosen?.other) args.set('other', '1')
+    else if (chosen) args.set('group', JSON.stringify(chosen.key))
     const event = funnel.steps[step - 1]!.event
-    const title = (droppedOff ? `Dropped off after ${event}` : `Reached ${event}`) + (key ? ' · ' + groupName(key) : '')
+    const name = chosen ? ' · ' + groupName(chosen.key, chosen.other) : ''
+    const title = (droppedOff ? `Dropped off after ${event}` : `Reached ${event}`) + name
     ondrilldown?.({ title, query: funnel.query, args: args.toString() })
   }
 

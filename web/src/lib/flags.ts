@@ -158,6 +158,8 @@ export function experimentQuery({ rule, name, start }: Experiment, now: Date, wh
   query.exposure.where = `experiment = ${quote(name)}`
   query.control = quote(rule.split![0]!.variant)
   query.split = rule.split!.map((share) => ({ variant: quote(share.variant), weight: String(share.percent) }))
+  // The app sends these exposures, so they do not record the split. A trait does, from the assignment on.
+  if (rule.onUse && !rule.recompute && !rule.unit) query.splitBy = 'user.' + quote(`$experiment/${name}/split`)
   const end = rule.decision?.at ?? rule.until
   const isEnded = end && new Date(end) < now
   query.where = where

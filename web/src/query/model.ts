@@ -127,6 +127,7 @@ export interface Query {
   goals: Goal[] // experiment
   guardrails: Goal[]
   split: Share[]
+  splitBy?: string // the field with the split by which each person was assigned
   cuped: string
   sequential: boolean
   exposure: Selection

@@ -103,6 +103,13 @@ function readLast(reader: TokenReader): string {
 
 // readComparison reads what a result is compared with.
 function readComparison(reader: TokenReader): string {
+  const range = readComparedRange(reader)
+  if (!reader.take('match')) return range
+  reader.expect('weekday')
+  return range + ' match weekday'
+}
+
+function readComparedRange(reader: TokenReader): string {
   if (reader.take('yesterday')) return 'compare yesterday'
   if (reader.isNext('last') && reader.peek(1).kind !== 'number') {
     reader.next()
@@ -247,7 +254,13 @@ const clauses = new Map<string, (query: Query, reader: TokenReader) => void>([
   ['cost', readCost],
   ['goal', readGoals],
   ['guardrail', (query, reader) => (query.guardrails = readList(reader, () => readGuardrail(reader)))],
-  ['split', (query, reader) => (query.split = readList(reader, () => readShare(reader)))],
+  [
+    'split',
+    (query, reader) => {
+      if (!reader.isNext('by')) query.split = readList(reader, () => readShare(reader))
+      if (reader.take('by')) query.splitBy = reader.field()
+    },
+  ],
   ['cuped', (query, reader) => (query.cuped = reader.number())],
   ['sequential', (query) => (query.sequential = true)],
   ['exposure', (query, reader) => (query.exposure = reader.selection())],

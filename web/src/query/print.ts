@@ -98,7 +98,7 @@ function ownClauses(query: Query): string[] {
         clause('guardrail', printGoals(query.guardrails)),
         'exposure ' + printSelection(query.exposure),
         clause('control', query.control),
-        clause('split', printSplit(query.split)),
+        clause('split', [printSplit(query.split), clause('by', query.splitBy ?? '')].filter(Boolean).join(' ')),
         clause('within', query.within),
         clause('cuped', query.cuped),
         flag('sequential', query.sequential),

@@ -52,7 +52,7 @@ const clauseWords = new Set(
   `any or and of within order per excluding never holding for first recurring rolling to depth collapse gap max touch
   model lookback half_life value goal exposure control at exactly where user by every from last tz limit newest
   after as with without rolling cumulative relative counting compare weeks cuped sequential each total totals guardrail
-  falling split cost`.split(/\s+/),
+  falling split cost match`.split(/\s+/),
 )
 
 // eventText writes the name of an event.

@@ -12,6 +12,8 @@
     { value: 'compare last month', label: 'A month earlier' },
     { value: 'compare last quarter', label: 'A quarter earlier' },
     { value: 'compare last year', label: 'A year earlier' },
+    { value: 'compare match weekday', label: 'Previous period, same weekdays' },
+    { value: 'compare last year match weekday', label: 'A year earlier, same weekdays' },
   ]
 </script>
 
