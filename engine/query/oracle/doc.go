@@ -1,5 +1,6 @@
 // Package oracle is a second implementation of the query language: slow, simple, and over plain slices of events. It
-// shares no code with the engine except the parser and the notation of times. Tests compare the results of both on random events and queries.
+// shares no code with the engine except the parser, with its calendar, and the notation of times.
+// Tests compare the results of both on random events and queries.
 //
 // docs/internals/semantics.md explains the rules to users. This table has the remaining details; both implementations
 // follow it.
