@@ -359,7 +359,7 @@ func TestHostile3InvalidEventsAreRejectedWithAReason(t *testing.T) {
 		require.Equal(t, 200, r.status, "%s: %s", sent, r.body)
 		require.Contains(t, string(n.post("/api/events/export", "").body), `"timestamp":"`+stored+`"`, sent)
 	}
-	for i, ts := range []string{`0`, `1777629600000`, `"1969-12-31T23:59:59Z"`, `"2026-05-01t10:00:00z"`, `"2026-05-01T10:00:00.1234567890123456789012345678901234567890Z"`, `"2199-12-31T23:59:59Z"`} {
+	for i, ts := range []string{`-2000000000000`, `1777629600000`, `"1969-12-30T23:59:59Z"`, `"2026-05-01t10:00:00z"`, `"2026-05-01T10:00:00.1234567890123456789012345678901234567890Z"`, `"2199-12-31T23:59:59Z"`} {
 		require.Equal(t, 200, n.hostile("/api/events", with(fmt.Sprintf(`"eventId":"t%d","timestamp":%s`, i, ts))).status, ts)
 		require.Contains(t, n.exported()[fmt.Sprintf("t%d", i)], `"timestamp":`+ts)
 	}
@@ -378,14 +378,14 @@ func TestHostile3UnusualKeysAndNumbersStayDistinct(t *testing.T) {
 	}
 	members = append(members, `"nested":{"b":1}`)
 	sent := `{` + strings.Join(members, ",") + `}`
-	require.Equal(t, 200, n.hostile("/api/events", `{"eventId":"k","eventName":"t","userId":"u","timestamp":0,"properties":`+sent+`}`).status)
+	require.Equal(t, 200, n.hostile("/api/events", `{"eventId":"k","eventName":"t","userId":"u","timestamp":"1971-01-01T00:00:00Z","properties":`+sent+`}`).status)
 	var e struct{ Properties json.RawMessage }
 	require.NoError(t, json.Unmarshal([]byte(n.exported()["k"]), &e))
 	requireSameJSON(t, sent, string(e.Properties), "keys")
 	for i, k := range keys {
-		r := n.post("/api/query", fmt.Sprintf(`trend count of t where properties.%s = %d every year from 1970-01-01 to 1971-01-01`, quote(k), i))
+		r := n.post("/api/query", fmt.Sprintf(`trend count of t where properties.%s = %d every year from 1971-01-01 to 1972-01-01`, quote(k), i))
 		if r.status == 400 { // the language may have no year
-			r = n.post("/api/query", fmt.Sprintf(`trend count of t where properties.%s = %d from 1970-01-01 to 1970-01-02`, quote(k), i))
+			r = n.post("/api/query", fmt.Sprintf(`trend count of t where properties.%s = %d from 1971-01-01 to 1971-01-02`, quote(k), i))
 		}
 		require.Contains(t, string(r.body), `"value":1`, "%q", k)
 	}
@@ -394,8 +394,8 @@ func TestHostile3UnusualKeysAndNumbersStayDistinct(t *testing.T) {
 		require.Equal(t, 200, n.hostile("/api/events", `{"eventId":"`+id+`","eventName":"n","userId":"u","properties":{"x":`+number+`}}`).status, number)
 		requireSameJSON(t, number, property(t, n.exported()[id]), number)
 	}
-	require.Equal(t, 200, n.hostile("/api/events", `{"eventId":"zero","eventName":"z","userId":"u","timestamp":0,"properties":{"x":-0}}`).status)
-	require.Contains(t, string(n.post("/api/query", `trend count of z where x = 0 from 1970-01-01 to 1970-01-02`).body), `"value":1`, "-0 is 0")
+	require.Equal(t, 200, n.hostile("/api/events", `{"eventId":"zero","eventName":"z","userId":"u","timestamp":"1971-01-01T00:00:00Z","properties":{"x":-0}}`).status)
+	require.Contains(t, string(n.post("/api/query", `trend count of z where x = 0 from 1971-01-01 to 1971-01-02`).body), `"value":1`, "-0 is 0")
 	for i, id := range []string{" a", "a", "a ", "A"} {
 		require.Contains(t, string(n.hostile("/api/events", with(`"eventId":"`+id+`"`)).body), `"accepted":1`, "%d: no trimming, no folding", i)
 	}

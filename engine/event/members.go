@@ -225,40 +225,34 @@ func (d *Decoder) wrongType(p int, code, message string) int {
 
 const timestampHelp = "timestamp must be RFC 3339 with a time zone, like 2026-05-01T10:20:30.456Z, or a number of seconds or milliseconds since 1970, between 1900 and 2199"
 
-func (d *Decoder) timestamp(p int) int {
-	f := &d.ev
+func (d *Decoder) timestamp(p int) (next int) {
+	var text []byte
 	switch c := d.data[p]; {
 	case c == '"':
-		s, next := d.str(p + 1)
-		if next < 0 {
+		var s span
+		if s, next = d.str(p + 1); next < 0 {
 			return -1
 		}
-		text := d.text(s)
-		ts, ok := parseTimestamp(text)
-		if !ok {
-			if ts.time, ok = value.ParseUnixTime(text); ok {
-				ts.form = unixTimeForm(text, ts.time)
-			}
-		}
-		if !ok {
-			return d.fail(CodeBadTimestamp, p, timestampHelp)
-		}
-		f.ts, f.shape.form = ts, ts.form
-		return next
+		text = d.text(s)
 	case c == '-' || c-'0' <= 9:
-		end := d.scanNumber(p)
-		if end < 0 {
+		if next = d.scanNumber(p); next < 0 {
 			return -1
 		}
-		text := d.data[p:end]
-		time, ok := value.ParseUnixTime(text)
-		if !ok {
-			return d.fail(CodeBadTimestamp, p, timestampHelp)
-		}
-		f.ts.time, f.shape.form = time, unixTimeForm(text, time)
-		return end
+		text = d.data[p:next]
+	default:
+		return d.wrongType(p, CodeBadTimestamp, timestampHelp)
 	}
-	return d.wrongType(p, CodeBadTimestamp, timestampHelp)
+	ts, ok := parseTimestamp(text)
+	if !ok {
+		ts.time, ok = value.ParseUnixTime(text)
+		ts.form = unixTimeForm(text, ts.time)
+	}
+	// Decoders that repair nothing read stored events, which keep whatever time they have.
+	if !ok || d.limits.Repair && ts.time < minUnixMicros && !isReadableTime(text) {
+		return d.fail(CodeBadTimestamp, p, timestampHelp)
+	}
+	d.ev.ts, d.ev.shape.form = ts, ts.form
+	return next
 }
 
 // fieldObject reads properties or context.

@@ -2,6 +2,7 @@ package event
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -145,13 +146,10 @@ func NormalizeTime(text string) string {
 	return string(fromBuddhist(withASCIIDigits([]byte(text))))
 }
 
-// StandsForNoTime reports whether a string is what languages and databases write for a time that was never set.
-func StandsForNoTime(text string) bool { return standsForNoTime([]byte(text)) }
-
 // CanRepairTime reports whether a timestamp that is not valid can be repaired.
 func CanRepairTime(text []byte) bool {
 	fixed, ok := readableTime(text)
-	return ok || standsForNoTime(fixed)
+	return ok || StandsForNoTime(string(fixed))
 }
 
 // readableTime returns a time in the form that events have. ok is false if nobody can read it.
@@ -482,7 +480,7 @@ func (r *repairer) timestamp(p, from int) int {
 		}
 		return next
 	}
-	if standsForNoTime(fixed) {
+	if StandsForNoTime(string(fixed)) {
 		r.kinds |= RepairedTime
 	} else {
 		r.badTime = true
@@ -495,22 +493,41 @@ func (r *repairer) timestamp(p, from int) int {
 	return next
 }
 
+const minUnixMicros = value.MinUnixSeconds * microsPerSecond
+
+// isReadableTime reports whether a new event can have a timestamp as it is.
 func isReadableTime(text []byte) bool {
-	if _, ok := parseTimestamp(text); ok {
-		return true
+	if ts, ok := parseTimestamp(text); ok {
+		return !IsZeroTime(ts.time)
 	}
-	_, ok := value.ParseUnixTime(text)
-	return ok
+	micros, ok := value.ParseUnixTime(text)
+	return ok && max(micros, -micros) >= minUnixMicros
 }
 
-// standsForNoTime reports whether a string is what languages and databases write for a time that was never
-// set: Go and .NET use the year 1, MySQL the year 0.
-func standsForNoTime(text []byte) bool {
-	switch strings.ToLower(string(bytes.Trim(text, "+-"))) {
+// IsZeroTime reports whether a time in microseconds is a Unix time of 0 or -1, as a clock in any zone may show it.
+func IsZeroTime(micros int64) bool { return max(micros, -micros) < secondsPerDay*microsPerSecond }
+
+// maxZeroMicros is the largest Unix time that stands for none: 1000, which is 1 after a conversion to milliseconds.
+const maxZeroMicros = 1000 * microsPerSecond
+
+// zeroTimePrefixes begin the zero times of MySQL (the year 0), and of Go and .NET (the year 1): as a date, as a Unix
+// time in any unit, and as the overflow that Go returns for nanoseconds.
+var zeroTimePrefixes = []string{"0000-", "0001-01-01", "-621355", "-6795364578871345152"}
+
+// StandsForNoTime reports whether a string is what languages and databases write for a time that was never set. It is
+// the one rule for the API, the SDKs of other products and imports.
+func StandsForNoTime(text string) bool {
+	switch strings.ToLower(strings.Trim(text, "+-")) {
 	case "", "null", "nan", "inf", "infinity":
 		return true
 	}
-	return bytes.HasPrefix(text, []byte("0001-01-01")) || bytes.HasPrefix(text, []byte("0000-"))
+	if micros, ok := value.ParseUnixTime([]byte(text)); ok {
+		return max(micros, -micros) <= maxZeroMicros
+	}
+	if t, ok := value.ParseTime(text); ok && IsZeroTime(t.Micros) {
+		return true
+	}
+	return slices.ContainsFunc(zeroTimePrefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 }
 
 // withASCIIDigits replaces the decimal digits of other scripts, such as Arabic.

@@ -48,9 +48,9 @@ var localLayouts = []string{
 // or after 2500.
 var compactLayouts = map[int]string{8: "20060102", 12: "200601021504", 14: "20060102150405"}
 
-// minUnixTime is the first Unix time that is taken for one, in March 1973. Smaller numbers are zeros, or
+// MinUnixSeconds is the first Unix time that is taken for one, in March 1973. Smaller numbers are zeros, durations, or
 // days as spreadsheets count them.
-var minUnixTime = time.Unix(100_000_000, 0)
+const MinUnixSeconds = 100_000_000
 
 // zoneHours are the offsets of abbreviations that usually mean one zone. Those of North America are as in
 // RFC 5322, except CST, which is as often China's.
@@ -118,7 +118,7 @@ func (r *TimeReader) parseNumericTime(text string) (t time.Time, err error) {
 		}
 	}
 	micros, ok := ParseUnixTime([]byte(text))
-	if t := time.UnixMicro(micros); ok && !t.Before(minUnixTime) {
+	if t := time.UnixMicro(micros); ok && t.Unix() >= MinUnixSeconds {
 		return t, nil
 	}
 	return t, fmt.Errorf("invalid time %.50q: as a Unix time it must be between 1973 and 2199", text)

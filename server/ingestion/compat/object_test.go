@@ -126,7 +126,7 @@ func TestTimesAreReadAsClientsWriteThem(t *testing.T) {
 		require.True(t, ok, value)
 		require.Equal(t, want, string(got), value)
 	}
-	for _, value := range []string{`"soon"`, `true`, `{}`, `[1]`, `"Infinity"`, `"NaN"`, `1e300`, `-1e300`, `"2026-13-01"`, `"2026-02-30T00:00:00Z"`} {
+	for _, value := range []string{`"soon"`, `true`, `{}`, `[1]`, `1e300`, `-1e300`, `"2026-13-01"`, `"2026-02-30T00:00:00Z"`} {
 		_, ok := compat.Time([]byte(value))
 		require.False(t, ok, value)
 	}

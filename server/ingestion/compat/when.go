@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"strconv"
 	"strings"
 	"time"
 
@@ -36,11 +35,7 @@ func Time(sent []byte) (out []byte, ok bool) {
 	if date, err := time.Parse("20060102", text); err == nil {
 		return FormatTime(date), true
 	}
-	if _, err := strconv.ParseFloat(text, 64); err == nil {
-		micros, ok := value.ParseUnixTime([]byte(text))
-		if !ok {
-			return nil, false
-		}
+	if micros, ok := value.ParseUnixTime([]byte(text)); ok && event.CanRepairTime([]byte(text)) {
 		return FormatTime(time.UnixMicro(micros)), true
 	}
 	if _, ok := event.ParseTime([]byte(text)); ok { // it keeps its offset
@@ -67,6 +62,9 @@ func EventTime(value []byte) []byte {
 	}
 	return Quote(nil, text[:min(len(text), maxTimeBytes)])
 }
+
+// HasTime reports whether a JSON value is anything but missing, or a time that was never set.
+func HasTime(value []byte) bool { return !event.StandsForNoTime(string(String(value))) }
 
 // Local parses a date and time without a time zone as UTC.
 func Local(raw []byte) (t time.Time, ok bool) {

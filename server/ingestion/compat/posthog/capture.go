@@ -205,7 +205,7 @@ const cookieless = "$posthog_cookieless"
 // visitorID returns an id for the event's visitor. at is the time of the event.
 func (c *capturing) visitorID(at []byte) (id []byte, err error) {
 	day := c.batch.Now()
-	if micros, ok := event.ParseTime(compat.String(at)); ok {
+	if micros, ok := event.ParseTime(compat.String(at)); ok && compat.HasTime(at) {
 		day = time.UnixMicro(micros)
 	}
 	minutes, err := strconv.ParseFloat(string(c.said.ID("$timezone_offset")), 64)

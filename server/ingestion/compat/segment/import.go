@@ -9,7 +9,7 @@ func Import(b *compat.Batch, record []byte) error {
 	if err != nil {
 		return err
 	}
-	if m.Get("originalTimestamp") != nil { // timestamp is computed by the vendor
+	if compat.HasTime(m.Get("originalTimestamp")) { // timestamp is computed by the vendor
 		m = m.With("timestamp", m.Get("originalTimestamp")).With("originalTimestamp", nil)
 	}
 	if m.Get("projectId") != nil { // Segment adds the channel, which its SDKs don't send

@@ -115,7 +115,7 @@ func (c *Clock) correct(d *event.Draft, w *places) {
 		}
 	}
 	time, ok := d.Time()
-	if sent == 0 || o.ReceivedAt == 0 || !ok {
+	if event.IsZeroTime(sent) || o.ReceivedAt == 0 || !ok {
 		return
 	}
 	h := xxhash.New()
