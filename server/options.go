@@ -44,8 +44,9 @@ type Options struct {
 	Members *members.Members
 	// Provider is where members can sign in, too; nil: none.
 	Provider *members.ProviderOptions
-	// TrustedProxies are the networks of proxies whose X-Forwarded-For names the client.
+	// TrustedProxies are the networks of proxies that may name the client.
 	TrustedProxies []netip.Prefix
+	ProxyHeader    string // in which they do: X-Forwarded-For, Forwarded, or "" for either
 	// UserHeader is a header in which these proxies name the member by email address, after they have checked the
 	// person; "" for none. UserRole is for people without an account; "" keeps them out.
 	UserHeader string

@@ -41,7 +41,7 @@ func (a *API) checkEncryption(ctx *fasthttp.RequestCtx) health.Check {
 	c := health.Check{Name: "encryption", Status: health.OK, Message: "clients use HTTPS"}
 	tcp, ok := ctx.Conn().LocalAddr().(*net.TCPAddr)
 	switch {
-	case string(ctx.Request.Header.Peek(fasthttp.HeaderXForwardedProto)) == "https":
+	case httpd.IsEncrypted(ctx):
 	case !ok || tcp.IP.IsLoopback():
 		c.Message = "this request came from this machine, without HTTPS"
 	default:
@@ -55,7 +55,7 @@ func (a *API) checkEncryption(ctx *fasthttp.RequestCtx) health.Check {
 // checkProxy finds a proxy that is not trusted. All clients then share its address: in limits, and in countries.
 func (a *API) checkProxy(ctx *fasthttp.RequestCtx) health.Check {
 	c := health.Check{Name: "proxy", Status: health.OK, Message: "this request came without a proxy"}
-	forwarded := string(ctx.Request.Header.Peek(fasthttp.HeaderXForwardedFor))
+	forwarded := string(ctx.Request.Header.Peek(fasthttp.HeaderXForwardedFor)) + string(ctx.Request.Header.Peek(fasthttp.HeaderForwarded))
 	tcp, ok := ctx.RemoteAddr().(*net.TCPAddr)
 	switch {
 	case !ok || forwarded == "":

@@ -24,7 +24,8 @@ import (
 type ingestFlags struct {
 	MaxConnections int `help:"How many clients can be connected at once. Each needs an open file and about 50 kB of memory." default:"8192" placeholder:"N"`
 
-	TrustedProxy []netip.Prefix `help:"Networks of proxies whose X-Forwarded-For names the client, such as 10.0.0.0/8." placeholder:"CIDR"`
+	TrustedProxy []netip.Prefix `help:"Networks of proxies whose X-Forwarded-For or Forwarded names the client, such as 10.0.0.0/8." placeholder:"CIDR"`
+	ProxyHeader  string         `help:"The header that these proxies write: x-forwarded-for or forwarded. By default either counts, and neither if they disagree." enum:",x-forwarded-for,forwarded" default:"" placeholder:"NAME"`
 
 	SegmentPrefix   string `help:"Path for SDKs of Segment and RudderStack. They can also use the root." default:"/segment" placeholder:"PATH"`
 	PosthogPrefix   string `help:"The same for SDKs of PostHog." default:"/posthog" placeholder:"PATH"`
@@ -46,6 +47,7 @@ func (c *ingestFlags) options() (server.Options, error) {
 	o := server.Options{
 		MaxConns:       c.MaxConnections,
 		TrustedProxies: c.TrustedProxy,
+		ProxyHeader:    c.ProxyHeader,
 		PlaceholderIDs: c.PlaceholderID,
 		Lateness: governance.Lateness{
 			Allowed: time.Duration(c.AllowedLateness),

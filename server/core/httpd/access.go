@@ -2,9 +2,7 @@ package httpd
 
 import (
 	"bytes"
-	"net"
 	"net/netip"
-	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -12,7 +10,6 @@ import (
 	"spoor/server/core/api"
 	"spoor/server/core/audit"
 	"spoor/server/core/auth"
-	"spoor/server/core/routing"
 )
 
 // Caller is who sent a request: a program with a key, or a member who is signed in.
@@ -284,76 +281,20 @@ func IsOwnOrigin(origin, host []byte) bool {
 	return ok && bytes.EqualFold(originHost, host)
 }
 
-// ClientAddress returns the address of the client: that of the connection or, behind trusted proxies, the
-// last address in X-Forwarded-For that is not such a proxy. Anybody could have written the addresses
-// before it. For a forwarded request, the other node has found the address.
-func (s *Server) ClientAddress(ctx *fasthttp.RequestCtx) netip.Addr {
-	if client, forwarded := routing.WasForwarded(ctx); forwarded {
-		return client
-	}
-	var address netip.Addr
-	if tcp, ok := ctx.RemoteAddr().(*net.TCPAddr); ok {
-		address = tcp.AddrPort().Addr().Unmap()
-	}
-	if !s.IsTrustedProxy(address) {
-		return address
-	}
-	lines := ctx.Request.Header.PeekAll(fasthttp.HeaderXForwardedFor)
-	for i := len(lines) - 1; i >= 0; i-- {
-		hops := strings.Split(string(lines[i]), ",")
-		for j := len(hops) - 1; j >= 0; j-- {
-			hop, ok := parseForwardedAddress(hops[j])
-			if !ok {
-				return address
-			}
-			address = hop
-			if !s.IsTrustedProxy(address) {
-				return address
-			}
-		}
-	}
-	return address
-}
-
-// parseForwardedAddress parses an address in X-Forwarded-For. Some proxies add a port, brackets or quotes.
-func parseForwardedAddress(text string) (address netip.Addr, ok bool) {
-	text = strings.Trim(strings.TrimSpace(text), `"`)
-	if withPort, err := netip.ParseAddrPort(text); err == nil {
-		return withPort.Addr().Unmap(), true
-	}
-	address, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(text, "["), "]"))
-	return address.Unmap(), err == nil
-}
-
-// ComesThroughProxy reports whether a trusted proxy has sent the request, to this node or to the one that forwarded it.
-func (s *Server) ComesThroughProxy(ctx *fasthttp.RequestCtx) bool {
-	if _, forwarded := routing.WasForwarded(ctx); forwarded {
-		return true // sendToLeader has removed the header of others
-	}
-	tcp, ok := ctx.RemoteAddr().(*net.TCPAddr)
-	return ok && s.IsTrustedProxy(tcp.AddrPort().Addr().Unmap())
-}
-
-// IsTrustedProxy reports whether an address may name the client in X-Forwarded-For.
-func (s *Server) IsTrustedProxy(address netip.Addr) bool {
-	for _, network := range s.TrustedProxies {
-		if network.Contains(address) {
-			return true
-		}
-	}
-	return false
-}
-
 // OwnURL returns the address at which the browser reaches the server.
 func (s *Server) OwnURL(ctx *fasthttp.RequestCtx) string {
 	if s.DashboardURL != "" {
 		return s.DashboardURL
 	}
-	scheme := "http"
+	return Scheme(ctx) + "://" + string(ctx.Host())
+}
+
+// Scheme returns the scheme that the client uses.
+func Scheme(ctx *fasthttp.RequestCtx) string {
 	if IsEncrypted(ctx) {
-		scheme = "https"
+		return "https"
 	}
-	return scheme + "://" + string(ctx.Host())
+	return "http"
 }
 
 // PageOrigin returns the origin of the dashboard that sent a request, as the browser knows it.

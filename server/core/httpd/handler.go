@@ -57,7 +57,7 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 	start := time.Now() // for metrics only
 	found := s.findEndpoint(ctx.URI().PathOriginal())
 	defer s.finish(ctx, &found, start)
-	markSecure(ctx)
+	s.markOrigin(ctx)
 	if int(s.http.GetOpenConnectionsCount()) > s.MaxConns-s.MaxConns/8 {
 		ctx.SetConnectionClose() // idle connections must not keep new clients out
 	}

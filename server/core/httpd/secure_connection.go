@@ -9,8 +9,6 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/valyala/fasthttp"
-
 	"spoor/server/core/https"
 )
 
@@ -85,14 +83,5 @@ func answerPlain(conn net.Conn, start []byte) {
 	if half, ok := conn.(*net.TCPConn); ok && half.CloseWrite() == nil {
 		// If the connection is closed with unread data, the system discards the response.
 		_, _ = io.Copy(io.Discard, io.LimitReader(conn, maxDrained))
-	}
-}
-
-// markSecure adds to a request with TLS what a proxy would add. Handlers and, for a forwarded request, other nodes
-// see in one place what the client uses.
-func markSecure(ctx *fasthttp.RequestCtx) {
-	h := &ctx.Request.Header
-	if ctx.IsTLS() && len(h.Peek(fasthttp.HeaderXForwardedProto)) == 0 {
-		h.Set(fasthttp.HeaderXForwardedProto, "https")
 	}
 }

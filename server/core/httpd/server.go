@@ -39,6 +39,7 @@ type Options struct {
 
 	TLS            *tls.Config
 	TrustedProxies []netip.Prefix
+	ProxyHeader    string // the header that they write; "" if it is not known
 	UserHeader     string
 	DashboardURL   string
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -400,6 +401,26 @@ func (f *Fields) SetString(name string, text []byte) {
 	if len(text) > 0 {
 		f.begin(name)
 		f.json = Quote(f.json, text)
+	}
+}
+
+// maxPathParts limits the nesting of SetPath.
+const maxPathParts = 8
+
+// SetPath is Set for a path with dots into nested objects. The first value of a name wins.
+func (f *Fields) SetPath(path string, value []byte) {
+	parts := strings.Split(path, ".")
+	if len(parts) > maxPathParts {
+		return
+	}
+	for _, part := range parts[:len(parts)-1] {
+		if f.HasValue(part) {
+			return
+		}
+		f = f.In(part)
+	}
+	if name := parts[len(parts)-1]; !f.Has(name) {
+		f.Set(name, value)
 	}
 }
 

@@ -132,7 +132,7 @@ type Host interface {
 type FlagHost interface {
 	HasFlags() bool
 	// EvaluateFlags checks a write key, and returns the values of flags for the person whom an SDK means by an ID. Names that no
-	// flag has are ignored; nil is all flags.
+	// flag has are ignored; no names stand for all flags.
 	EvaluateFlags(ctx *fasthttp.RequestCtx, key []byte, id string, attributes map[string]any, names []string) ([]flags.Result, error)
 	// StaticFlags checks a read key, and returns all flags, without a value if it depends on the person.
 	StaticFlags(ctx *fasthttp.RequestCtx) ([]flags.Result, error)
@@ -211,18 +211,11 @@ func (m *Mounted) Find(path []byte) (Dialect, Handler) {
 	if m == nil || len(path) > maxPathBytes {
 		return nil, nil
 	}
-	p := string(path)
-	for strings.HasPrefix(p, "//") { // from an endpoint configured with a trailing slash
-		p = p[1:]
-	}
-	p = strings.TrimSuffix(p, "/")
+	p := strings.TrimSuffix(oneSlash(string(path)), "/")
 	for i := range m.all {
 		d := &m.all[i]
 		if rest, ok := strings.CutPrefix(p, d.prefix); ok && strings.HasPrefix(rest, "/") {
-			for strings.HasPrefix(rest, "//") {
-				rest = rest[1:]
-			}
-			if h := d.Find(rest, false); h != nil {
+			if h := d.Find(oneSlash(rest), false); h != nil {
 				return d.Dialect, h
 			}
 		}
@@ -245,6 +238,9 @@ func (m *Mounted) Find(path []byte) (Dialect, Handler) {
 }
 
 const maxPathBytes = 512
+
+// oneSlash removes the further slashes that a path begins with if an endpoint is configured with a trailing one.
+func oneSlash(path string) string { return "/" + strings.TrimLeft(path, "/") }
 
 // Names returns the names of the protocols.
 func (m *Mounted) Names() (names []string) {

@@ -3,6 +3,7 @@ package compat
 import (
 	"bytes"
 	"encoding/base64"
+	"strings"
 
 	"spoor/engine/event"
 	"spoor/server/core/httpd/decompress"
@@ -25,9 +26,11 @@ func (x *Exchange) Form() ([]byte, error) {
 		x.fields.Del("data")
 	}
 	if !jsonOf(data) {
-		data, err = fromBase64(data)
+		if data = FromBase64(bytes.TrimSpace(data)); len(data) == 0 {
+			return nil, BadRequest(event.CodeMalformed, "the body must be JSON, optionally with gzip or base64, or a form with JSON in the field data")
+		}
 	}
-	if err == nil && decompress.DetectEncoding(data) != decompress.Identity {
+	if decompress.DetectEncoding(data) != decompress.Identity {
 		data, err = x.hold(x.Host.Inflate(data))
 	}
 	x.form = bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
@@ -52,14 +55,14 @@ func isForm(data []byte) bool {
 // maxFieldsBefore limits the bytes of other fields before data.
 const maxFieldsBefore = 512
 
-func fromBase64(data []byte) ([]byte, error) {
-	data = bytes.ReplaceAll(bytes.TrimSpace(data), []byte(" "), []byte("+")) // an unescaped plus in a form
-	data = bytes.TrimRight(data, "=")
-	for _, coding := range []*base64.Encoding{base64.RawStdEncoding, base64.RawURLEncoding} {
-		out := make([]byte, coding.DecodedLen(len(data)))
-		if n, err := coding.Decode(out, data); err == nil && n > 0 {
-			return out[:n], nil
-		}
+// toURLAlphabet converts base64. A space is an unescaped plus in a form.
+var toURLAlphabet = strings.NewReplacer("+", "-", " ", "-", "/", "_")
+
+// FromBase64 decodes either alphabet, with or without padding. It returns nil for anything else.
+func FromBase64(text []byte) []byte {
+	data, err := base64.RawURLEncoding.DecodeString(toURLAlphabet.Replace(strings.TrimRight(string(text), "=")))
+	if err != nil {
+		return nil
 	}
-	return nil, BadRequest(event.CodeMalformed, "the body must be JSON, optionally with gzip or base64, or a form with JSON in the field data")
+	return data
 }

@@ -271,6 +271,17 @@ func (o Object) Object(name string) Object {
 	return members
 }
 
+// Objects returns the objects in a valid JSON array. Anything else has none.
+func Objects(list []byte) (objects []Object) {
+	_ = Each(list, func(_ int, item []byte) error {
+		if object, err := Split(nil, item); err == nil {
+			objects = append(objects, object)
+		}
+		return nil
+	})
+	return objects
+}
+
 // ID returns the first of some members that is a non-empty string or a number, as text; some
 // clients send ids as numbers. It returns nil if there is none.
 func (o Object) ID(names ...string) []byte {

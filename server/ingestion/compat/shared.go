@@ -1,9 +1,6 @@
 package compat
 
-import (
-	"bytes"
-	"errors"
-)
+import "bytes"
 
 // Claimant is a Dialect that shares some root paths with others. The body determines which one
 // handles a request.
@@ -41,20 +38,13 @@ func (s *shared) serve(x *Exchange) error {
 
 // firstObject returns an object, or the first object of an array, or nil.
 func firstObject(data []byte) Object {
-	body, err := Split(nil, data)
-	if err == nil {
-		return body
+	if p := SkipSpace(data, 0); p < len(data) && data[p] == '[' {
+		p = SkipSpace(data, p+1)
+		data = data[p:max(p, SkipValue(data, p))]
 	}
-	var first []byte
-	_ = Each(data, func(_ int, item []byte) error { // anything but an array has no first element
-		first = item
-		return errEnough
-	})
-	body, _ = Split(nil, first) // nil unless it is an object
+	body, _ := Split(nil, data) // nil unless it is an object
 	return body
 }
-
-var errEnough = errors.New("stop after the first")
 
 // jsonOf reports whether data starts like a JSON object or array.
 func jsonOf(data []byte) bool {

@@ -37,10 +37,7 @@ func (m *Mounted) VendorOf(path []byte) (vendor, shown string) {
 	if m == nil || len(path) > maxPathBytes {
 		return "", ""
 	}
-	p := string(path)
-	for strings.HasPrefix(p, "//") {
-		p = p[1:]
-	}
+	p := oneSlash(string(path))
 	for i := range m.all {
 		if strings.HasPrefix(p, m.all[i].prefix+"/") {
 			return m.all[i].Name(), maskPath(p)

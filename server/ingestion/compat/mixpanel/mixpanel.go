@@ -146,16 +146,13 @@ func each(x *compat.Exchange, item func(t *taking, item []byte) error) error {
 	return x.Answer("text/plain; charset=utf-8", []byte("1")) // clients compare the text
 }
 
-// maxFailed limits the rejected events listed in a response.
-const maxFailed = 100
-
 // answer returns the response to strict=1, but always with code 200: it lists the rejected events,
 // which would be rejected again.
 func (t *taking) answer() []byte {
 	b := t.batch
 	out := fmt.Appendf(nil, `{"code":200,"num_records_imported":%d,"status":"OK","failed_records":[`,
 		b.Seen-len(b.Refused))
-	for i := range b.Refused[:min(len(b.Refused), maxFailed)] {
+	for i := range b.Refused[:min(len(b.Refused), compat.MaxListed)] {
 		r := &b.Refused[i]
 		if i > 0 {
 			out = append(out, ',')
@@ -236,9 +233,7 @@ func (t *taking) begin(item []byte) (index int, o compat.Object, err error) {
 		t.batch.Refuse(index, nil, event.CodeNotObject, "a message must be a JSON object with members")
 		return index, nil, nil
 	}
-	if o != nil {
-		t.event = o
-	}
+	t.event = o
 	return index, o, nil
 }
 

@@ -59,9 +59,7 @@ func addV1Properties(properties, e compat.Object) compat.Object {
 			from = e.Object(p.object)
 		}
 		if value := from.Get(p.member); value != nil && !properties.Has([]byte(p.property)) {
-			properties = append(properties, compat.Member{
-				Name: []byte(p.property), Quoted: []byte(strconv.Quote(p.property)), Value: value,
-			})
+			properties = properties.With(p.property, value)
 		}
 	}
 	return properties

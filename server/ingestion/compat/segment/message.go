@@ -2,7 +2,6 @@ package segment
 
 import (
 	"bytes"
-	"encoding/base64"
 	"fmt"
 	"time"
 	"unicode/utf8"
@@ -83,12 +82,8 @@ func take(x *compat.Exchange, kind string) error {
 
 // anonymousHeader returns the id that RudderStack's JavaScript SDK repeats in a header.
 func anonymousHeader(x *compat.Exchange) []byte {
-	header := x.Ctx.Request.Header.Peek("AnonymousId")
-	if len(header) == 0 {
-		return nil
-	}
-	id, err := base64.StdEncoding.DecodeString(string(header))
-	if err != nil || !utf8.Valid(id) {
+	id := compat.FromBase64(x.Ctx.Request.Header.Peek("AnonymousId"))
+	if !utf8.Valid(id) {
 		return nil
 	}
 	return id
@@ -223,20 +218,13 @@ func (s *shared) alias(index int, m compat.Object, head *compat.Head) error {
 // anonymousId can be linked.
 func (s *shared) merge(index int, m compat.Object, head *compat.Head) error {
 	head.UserID, head.AnonymousID = nil, nil
-	if list := m.Get("mergeProperties"); list != nil {
-		_ = compat.Each(list, func(_ int, item []byte) error { // anything but an array contains no ids
-			pair, err := compat.Split(nil, item)
-			if err != nil {
-				return err
-			}
-			switch string(pair.ID("type")) {
-			case "userId", "user_id":
-				head.UserID = pair.ID("value")
-			case "anonymousId", "anonymous_id":
-				head.AnonymousID = pair.ID("value")
-			}
-			return nil
-		})
+	for _, pair := range compat.Objects(m.Get("mergeProperties")) {
+		switch string(pair.ID("type")) {
+		case "userId", "user_id":
+			head.UserID = pair.ID("value")
+		case "anonymousId", "anonymous_id":
+			head.AnonymousID = pair.ID("value")
+		}
 	}
 	if len(head.UserID) == 0 || len(head.AnonymousID) == 0 {
 		s.batch.Refuse(index, head.ID, "unsupported_merge",

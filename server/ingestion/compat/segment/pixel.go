@@ -58,22 +58,9 @@ func pixel(x *compat.Exchange, kind string) error {
 	return x.Pixel()
 }
 
-// setPath sets a string in nested objects. The first value of a name wins.
+// setPath sets a string, unless it is empty.
 func setPath(f *compat.Fields, path string, value []byte) {
-	parts := strings.Split(path, ".")
-	if len(parts) > maxPathParts {
-		return
-	}
-	for _, part := range parts[:len(parts)-1] {
-		if f.HasValue(part) {
-			return
-		}
-		f = f.In(part)
-	}
-	if name := parts[len(parts)-1]; !f.Has(name) {
-		f.SetString(name, value)
+	if len(value) > 0 {
+		f.SetPath(path, compat.Quote(nil, value))
 	}
 }
-
-// maxPathParts limits the nesting.
-const maxPathParts = 8

@@ -100,11 +100,11 @@ func version(x *compat.Exchange) error {
 // this server as the destination.
 func settings(x *compat.Exchange, key string) error {
 	body := append([]byte(`{"integrations":{"Segment.io":{"apiKey":`), quote(key)...)
-	if host := x.Ctx.Host(); plainHost(host) {
+	if host := string(x.Ctx.Host()); httpd.IsPlainHost(host) {
 		path := string(x.Ctx.URI().PathOriginal())
 		at := strings.Index(path, "/projects/")
-		body = append(append(body, `,"apiHost":`...), quote(string(host)+path[:at])...)
-		body = append(append(body, `,"protocol":`...), quote(scheme(x.Ctx))...)
+		body = append(append(body, `,"apiHost":`...), quote(host+path[:at])...)
+		body = append(append(body, `,"protocol":`...), quote(httpd.Scheme(x.Ctx))...)
 	}
 	body = append(body, `,"type":"browser","versionSettings":{"version":"4.4.7","componentTypes":["browser"]}}},`+
 		`"plan":{"track":{"__default":{"enabled":true,"integrations":{}}},"identify":{"__default":{"enabled":true}},"group":{"__default":{"enabled":true}}},`+
@@ -126,16 +126,3 @@ func sourceConfig(x *compat.Exchange) error {
 }
 
 func quote(text string) []byte { return compat.Quote(nil, []byte(text)) }
-
-func plainHost(host []byte) bool {
-	return len(host) > 0 && len(host) <= 255 && strings.Trim(string(host),
-		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._:[]") == ""
-}
-
-// scheme returns the scheme used by the client. The header comes from a proxy, or from the server itself if it has TLS.
-func scheme(ctx *fasthttp.RequestCtx) string {
-	if string(ctx.Request.Header.Peek(fasthttp.HeaderXForwardedProto)) == "https" {
-		return "https"
-	}
-	return "http"
-}

@@ -2,7 +2,6 @@ package snowplow
 
 import (
 	"bytes"
-	"encoding/base64"
 	"strconv"
 	"strings"
 
@@ -27,18 +26,8 @@ var known = func() map[string]string {
 }()
 
 // read reads the parameters from a JSON object, whose values are strings or numbers.
-func (c *collecting) read(item []byte) *event.Reject {
-	p := c.params
+func (p params) read(o compat.Object) {
 	clear(p)
-	item, rej := c.batch.Repair(item)
-	if rej != nil {
-		return rej
-	}
-	o, err := compat.Split(c.members[:0], item)
-	c.members = o
-	if err != nil {
-		return &event.Reject{Code: event.CodeNotObject, Message: "an event in a payload must be a JSON object"}
-	}
 	for i := range o {
 		if text := compat.String(o[i].Value); len(text) > 0 {
 			if name, ok := known[string(o[i].Name)]; ok {
@@ -46,7 +35,6 @@ func (c *collecting) read(item []byte) *event.Reject {
 			}
 		}
 	}
-	return nil
 }
 
 // query reads the parameters from a URL query.
@@ -62,21 +50,19 @@ func (p params) query(args *fasthttp.Args) {
 }
 
 // contextParams are the parameters that are copied to the context.
-var contextParams = []struct {
-	param, in, name string
-}{
-	{"p", "", "platform"},
-	{"aid", "app", "id"},
-	{"tna", "tracker", "namespace"},
-	{"tv", "library", "name"},
-	{"sid", "", "sessionId"},
-	{"url", "page", "url"},
-	{"page", "page", "title"},
-	{"refr", "page", "referrer"},
-	{"lang", "", "locale"},
-	{"tz", "", "timezone"},
-	{"ua", "", "userAgent"},
-	{"cs", "", "charset"},
+var contextParams = []struct{ param, path string }{
+	{"p", "platform"},
+	{"aid", "app.id"},
+	{"tna", "tracker.namespace"},
+	{"tv", "library.name"},
+	{"sid", "sessionId"},
+	{"url", "page.url"},
+	{"page", "page.title"},
+	{"refr", "page.referrer"},
+	{"lang", "locale"},
+	{"tz", "timezone"},
+	{"ua", "userAgent"},
+	{"cs", "charset"},
 }
 
 // add adds the event in c.params.
@@ -104,17 +90,13 @@ func (c *collecting) add(index int) error {
 func (c *collecting) device() []byte {
 	p := c.params
 	if c.quiet {
-		for _, name := range []string{"sid", "eid"} {
-			if len(p[name]) > 0 && len(p["uid"]) == 0 {
-				return p[name]
-			}
+		if len(p["uid"]) > 0 {
+			return nil
 		}
-		return nil
+		return compat.First(p["sid"], p["eid"])
 	}
-	for _, id := range [][]byte{p["duid"], p["tnuid"], p["nuid"]} {
-		if len(id) > 0 {
-			return id
-		}
+	if id := compat.First(p["duid"], p["tnuid"], p["nuid"]); id != nil {
+		return id
 	}
 	if len(p["uid"]) > 0 {
 		return nil // a server-side tracker uses one cookie for all users
@@ -185,7 +167,8 @@ func (c *collecting) selfDescribing(head *compat.Head) *event.Reject {
 	if data == nil {
 		return &event.Reject{Code: event.CodeMissingName, Message: "a self-describing event needs ue_pr or ue_px"}
 	}
-	inner := c.dataOf(data)
+	outer, _ := compat.Split(nil, data) // anything but an object has no data
+	inner := outer.Object("data")
 	schema := inner.ID("schema")
 	if head.Name = schemaName(schema); len(head.Name) == 0 {
 		return &event.Reject{
@@ -198,32 +181,13 @@ func (c *collecting) selfDescribing(head *compat.Head) *event.Reject {
 	return nil
 }
 
-// dataOf returns the members of the object in data, if any.
-func (c *collecting) dataOf(value []byte) compat.Object {
-	outer, err := compat.Split(c.members[:0], value)
-	if err != nil {
-		return nil
-	}
-	c.members = outer
-	inner, err := compat.Split(c.inner[:0], outer.Get("data"))
-	if err != nil {
-		return nil
-	}
-	c.inner = inner
-	return inner
-}
-
 // encoded returns the JSON of a parameter, which may be base64 in another parameter.
 func (c *collecting) encoded(plain, packed string) ([]byte, *event.Reject) {
 	data := c.params[plain]
-	if text := bytes.TrimRight(c.params[packed], "="); len(data) == 0 && len(text) > 0 {
-		text = urlLetters(text)
-		out := make([]byte, base64.RawURLEncoding.DecodedLen(len(text)))
-		n, err := base64.RawURLEncoding.Decode(out, text)
-		if err != nil {
+	if text := c.params[packed]; len(data) == 0 && len(text) > 0 {
+		if data = compat.FromBase64(text); data == nil {
 			return nil, &event.Reject{Code: event.CodeMalformed, Message: packed + " is no base64"}
 		}
-		data = out[:n]
 	}
 	if len(data) == 0 {
 		return nil, nil
@@ -234,19 +198,6 @@ func (c *collecting) encoded(plain, packed string) ([]byte, *event.Reject) {
 		return nil, rej
 	}
 	return data, nil
-}
-
-// urlLetters converts base64 to the URL alphabet. A space is an unescaped plus in a form.
-func urlLetters(text []byte) []byte {
-	return bytes.Map(func(r rune) rune {
-		switch r {
-		case '+', ' ':
-			return '-'
-		case '/':
-			return '_'
-		}
-		return r
-	}, text)
 }
 
 // schemaName returns the name in iglu:vendor/name/format/version.
@@ -261,16 +212,10 @@ func schemaName(schema []byte) []byte {
 // contextOf sets the context.
 func (c *collecting) contextOf() *event.Reject {
 	p := c.params
-	for i := range contextParams {
-		f := &contextParams[i]
-		in := &c.about
-		if len(p[f.param]) == 0 {
-			continue
+	for _, f := range contextParams {
+		if len(p[f.param]) > 0 {
+			c.about.SetPath(f.path, compat.Quote(nil, p[f.param]))
 		}
-		if f.in != "" {
-			in = in.In(f.in)
-		}
-		in.SetString(f.name, p[f.param])
 	}
 	if !c.quiet {
 		c.about.SetString("ip", p["ip"])

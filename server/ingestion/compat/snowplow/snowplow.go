@@ -12,6 +12,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/event"
+	"spoor/server/core/httpd"
 	"spoor/server/ingestion/compat"
 )
 
@@ -80,7 +81,6 @@ type collecting struct {
 	quiet   bool   // from the SP-Anonymous header
 	params  params
 	members compat.Object // buffer
-	inner   compat.Object // buffer
 	props   compat.Fields
 	about   compat.Fields
 }
@@ -106,17 +106,14 @@ func collect(x *compat.Exchange) error {
 	b := x.NewBatch(vendor)
 	c := newCollecting(x, b)
 	err = compat.Each(events, func(_ int, item []byte) error {
-		index, err := b.Begin()
+		index, o, err := b.Open(c.members, item, "an event in a payload")
 		if err != nil {
 			return err
 		}
-		rej := c.read(item)
-		if err := x.Admit(c.params["aid"]); err != nil {
+		c.members = o
+		c.params.read(o)
+		if err := x.Admit(c.params["aid"]); err != nil || o == nil {
 			return err
-		}
-		if rej != nil {
-			b.Refuse(index, nil, rej.Code, rej.Message)
-			return nil
 		}
 		return c.add(index)
 	})
@@ -175,8 +172,7 @@ func newCollecting(x *compat.Exchange, b *compat.Batch) *collecting {
 	cookie.SetPath("/")
 	cookie.SetMaxAge(int(cookieLife / time.Second))
 	cookie.SetSameSite(fasthttp.CookieSameSiteLaxMode)
-	if string(h.Peek(fasthttp.HeaderXForwardedProto)) == "https" ||
-		strings.HasPrefix(string(h.Peek(fasthttp.HeaderOrigin)), "https://") {
+	if httpd.IsEncrypted(x.Ctx) || strings.HasPrefix(string(h.Peek(fasthttp.HeaderOrigin)), "https://") {
 		cookie.SetSecure(true) // required for requests from other sites
 		cookie.SetSameSite(fasthttp.CookieSameSiteNoneMode)
 	}
