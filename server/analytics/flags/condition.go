@@ -30,6 +30,10 @@ const (
 	rulesAttribute   = "spoorRules"   // the rules whose conditions a person meets; see compiled.conditions
 )
 
+// GroupsAttribute has the properties of a person's groups by their type. Conditions read them as company.plan, while the
+// attribute company remains the ID of the group.
+const GroupsAttribute = "spoorGroups"
+
 // readCondition compiles a condition of the query language. Fields are attributes that the app sends, or traits:
 // `plan` and `user.plan` mean the same.
 func readCondition(text string) (*condition, error) {
@@ -83,16 +87,23 @@ func (c *condition) compile(e parser.Expr) (predicate, error) {
 	}
 	keys := strings.Split(path, ".")
 	return func(attributes map[string]any) bool {
-		var found any = attributes
-		for _, key := range keys {
-			object, _ := found.(map[string]any)
-			var exists bool
-			if found, exists = object[key]; !exists {
-				return negated
-			}
+		found, exists := valueAt(attributes[GroupsAttribute], keys)
+		if !exists || len(keys) == 1 {
+			found, exists = valueAt(attributes, keys)
 		}
-		return test.AcceptsValue(found) != negated
+		return (exists && test.AcceptsValue(found)) != negated
 	}, nil
+}
+
+// valueAt returns the value at a path in nested objects.
+func valueAt(value any, keys []string) (_ any, exists bool) {
+	for _, key := range keys {
+		object, _ := value.(map[string]any)
+		if value, exists = object[key]; !exists {
+			return nil, false
+		}
+	}
+	return value, true
 }
 
 // withoutFrame corrects the position in an error of the parser.

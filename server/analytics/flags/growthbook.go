@@ -46,8 +46,7 @@ func (a *API) postGrowthBookEval(ctx *fasthttp.RequestCtx, to httpd.Target) erro
 	if err := api.ReadJSON(b.Data, &request); err != nil {
 		return err
 	}
-	id, _ := request.Attributes["id"].(string)
-	who, err := a.Subject(id, request.Attributes)
+	who, err := a.Subject(idOf(request.Attributes["id"]), request.Attributes)
 	if err != nil {
 		return api.Fail(fasthttp.StatusBadRequest, "bad_person_id", "attributes: %s", err)
 	}

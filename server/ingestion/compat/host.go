@@ -236,7 +236,7 @@ func (h *host) EvaluateFlags(ctx *fasthttp.RequestCtx, key []byte, id string, at
 		return nil, err
 	}
 	who.Source = source
-	isUse := names != nil
+	isUse := len(names) > 0
 	if names, err = h.flags.Existing(names); err != nil {
 		return nil, err
 	}

@@ -20,11 +20,13 @@ const maxKillTime = 5000 // ms
 func TestPublishedSDKsAgreeOnFlags(t *testing.T) {
 	needNode(t)
 	for name, flag := range map[string]string{
-		"pro":    `{"rules":[{"where":"plan = \"pro\""}]}`,
-		"kill":   `{"rules":[{}]}`,
-		"price":  `{"variants":[{"name":"low","value":10},{"name":"high","value":20}],"rules":[{"split":[{"variant":"low","percent":50},{"variant":"high","percent":50}]}]}`,
-		"theme":  `{"variants":[{"name":"dark"},{"name":"light"}],"rules":[{"variant":"dark"}]}`,
-		"banner": `{"variants":[{"name":"red","value":{"color":"#f00"}},{"name":"blue","value":{"color":"#00f"}}]}`,
+		"pro":     `{"rules":[{"where":"plan = \"pro\""}]}`,
+		"kill":    `{"rules":[{}]}`,
+		"price":   `{"variants":[{"name":"low","value":10},{"name":"high","value":20}],"rules":[{"split":[{"variant":"low","percent":50},{"variant":"high","percent":50}]}]}`,
+		"retired": `{"disabled":true,"variants":[{"name":"new"},{"name":"old"}]}`,
+		"seats":   `{"rules":[{"where":"company.seats > 10"}]}`,
+		"theme":   `{"variants":[{"name":"dark"},{"name":"light"}],"rules":[{"variant":"dark"}]}`,
+		"banner":  `{"variants":[{"name":"red","value":{"color":"#f00"}},{"name":"blue","value":{"color":"#00f"}}]}`,
 	} {
 		call(t, "PUT", "/api/flags/"+name, flag)
 	}
@@ -47,6 +49,9 @@ func TestPublishedSDKsAgreeOnFlags(t *testing.T) {
 				delete(values, "killed")
 			}
 			want := map[string]any{"pro": true, "price": assigned.Value, "theme": "dark", "banner": map[string]any{"color": "#00f"}, "missing": missing}
+			if client == "posthog-node" {
+				want["retired"], want["seats"] = false, true
+			}
 			for name, value := range want {
 				require.Equal(t, value, values[name], name)
 			}

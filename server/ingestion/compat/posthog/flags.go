@@ -1,9 +1,6 @@
 package posthog
 
 import (
-	"cmp"
-	"maps"
-
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
@@ -12,18 +9,6 @@ import (
 	"spoor/server/core/httpd"
 	"spoor/server/ingestion/compat"
 )
-
-// flagsRequest is the body of an evaluation. Older SDKs call the token api_key.
-type flagsRequest struct {
-	Token            string         `json:"token"`
-	APIKey           string         `json:"api_key"`
-	DistinctID       string         `json:"distinct_id"`
-	AnonymousID      string         `json:"$anon_distinct_id"`
-	DeviceID         string         `json:"$device_id"`
-	PersonProperties map[string]any `json:"person_properties"`
-	Groups           map[string]any `json:"groups"`
-	Keys             []string       `json:"flag_keys_to_evaluate"`
-}
 
 // The response. SDKs read flags if their version of the protocol is 2 or later, and otherwise the other two members.
 type (
@@ -62,22 +47,17 @@ var reasons = map[flags.Reason]flagReason{
 
 // evaluateFlags serves /flags and /decide.
 func evaluateFlags(x *compat.Exchange) error {
-	request := flagsRequest{}
-	if x.Ctx.IsPost() {
-		data, err := x.Form()
-		if err != nil {
-			return err
-		}
-		if err := json.Unmarshal(data, &request); err != nil {
-			return compat.BadRequest("malformed_json", "the body is not a request for feature flags: "+err.Error())
-		}
+	request, err := readFlagsRequest(x)
+	if err != nil {
+		return err
 	}
 	response := flagsResponse{Flags: map[string]flagDetail{}, Values: map[string]any{}, Payloads: map[string]string{}, Request: x.Host.NewID()}
-	key := cmp.Or(request.Token, request.APIKey)
 	var results []flags.Result
 	if x.Host.HasFlags() { // without any, SDKs get the configuration without a key
-		var err error
-		if results, err = x.Host.EvaluateFlags(x.Ctx, []byte(key), request.DistinctID, request.attributes(), request.Keys); err != nil {
+		var names []string
+		_ = json.Unmarshal(request.Get("flag_keys_to_evaluate"), &names) // anything but a list asks for all
+		key := request.ID("token", "api_key")                            // the second in older SDKs
+		if results, err = x.Host.EvaluateFlags(x.Ctx, key, string(request.ID("distinct_id")), attributesOf(request), names); err != nil {
 			return err
 		}
 	}
@@ -92,15 +72,47 @@ func evaluateFlags(x *compat.Exchange) error {
 	return x.Answer(httpd.JSONType, body)
 }
 
-// attributes returns what the SDK knows about the person.
-func (r *flagsRequest) attributes() map[string]any {
+// readFlagsRequest returns the members of the body. Like those of an event, they can be null, IDs can be numbers, and PHP
+// writes an empty object as [].
+func readFlagsRequest(x *compat.Exchange) (compat.Object, error) {
+	if !x.Ctx.IsPost() {
+		return nil, nil
+	}
+	data, err := x.Form()
+	if err != nil {
+		return nil, err
+	}
+	data, _, rejected := compat.Repair(data)
+	if rejected != nil {
+		return nil, compat.BadRequest(rejected.Code, "the body is not a request for feature flags: "+rejected.Message)
+	}
+	return compat.Split(nil, data)
+}
+
+// attributesOf returns what the SDK knows about the person.
+func attributesOf(request compat.Object) map[string]any {
 	attributes := map[string]any{}
-	maps.Copy(attributes, r.PersonProperties)
-	maps.Copy(attributes, r.Groups) // an account, for example
-	if visitor := cmp.Or(r.AnonymousID, r.DeviceID); visitor != "" {
-		attributes["anonymousId"] = visitor
+	var ofGroups map[string]any
+	_ = json.Unmarshal(request.Object("person_properties").AppendJSON(nil), &attributes) // valid, as part of the request
+	_ = json.Unmarshal(request.Object("group_properties").AppendJSON(nil), &ofGroups)
+	attributes[flags.GroupsAttribute] = ofGroups
+	attributes["distinct_id"] = string(request.ID("distinct_id")) // only some SDKs repeat it in the properties
+	for _, group := range request.Object("groups") {              // an account, for example
+		if key := compat.String(group.Value); len(key) > 0 {
+			attributes[string(group.Name)] = string(key)
+		}
+	}
+	if visitor := request.ID("$anon_distinct_id", "$device_id"); visitor != nil {
+		attributes["anonymousId"] = string(visitor)
 	}
 	return attributes
+}
+
+// asSwitch returns whether a flag is on, if that is all that PostHog's SDKs get. To them, every variant means on, so a
+// disabled flag has none.
+func asSwitch(result *flags.Result) (on, isSwitch bool) {
+	kind := result.Value.Kind()
+	return kind == 't', kind == 't' || kind == 'f' || result.Reason == flags.Disabled
 }
 
 // add describes a flag. PostHog's are on or off, or have a variant, whose value is its payload.
@@ -111,11 +123,10 @@ func (r *flagsResponse) add(result *flags.Result) {
 	}
 	detail := flagDetail{Key: result.Flag, Enabled: true, Reason: reasons[result.Reason]}
 	r.Values[result.Flag] = result.Variant
-	switch result.Value.Kind() {
-	case 't', 'f':
-		detail.Enabled = result.Value.Kind() == 't'
-		r.Values[result.Flag] = detail.Enabled
-	default:
+	if on, isSwitch := asSwitch(result); isSwitch {
+		detail.Enabled = on
+		r.Values[result.Flag] = on
+	} else {
 		detail.Variant = result.Variant
 		if name, _ := jsontext.AppendQuote(nil, result.Variant); string(name) != string(result.Value) {
 			detail.Metadata.Payload = string(result.Value)
@@ -151,12 +162,10 @@ func flagDefinitions(x *compat.Exchange) error {
 	}
 	list := make([]definition, 0, len(definitions))
 	for i, flag := range definitions {
-		d := definition{ID: i + 1, Key: flag.Flag, Active: true, AsksHost: true, Filters: filters{[]group{{Properties: []string{}}}}}
-		if kind := flag.Value.Kind(); kind == 't' || kind == 'f' {
-			d.AsksHost = false
-			if kind == 't' {
-				d.Filters.Groups[0].Percentage = 100
-			}
+		on, isSwitch := asSwitch(&flag)
+		d := definition{ID: i + 1, Key: flag.Flag, Active: true, AsksHost: !isSwitch, Filters: filters{[]group{{Properties: []string{}}}}}
+		if on {
+			d.Filters.Groups[0].Percentage = 100
 		}
 		list = append(list, d)
 	}

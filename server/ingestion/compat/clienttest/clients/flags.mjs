@@ -45,9 +45,13 @@ const clients = {
   async 'posthog-node'() {
     const { PostHog } = await import('posthog-node')
     const c = new PostHog('phc_test', { host: url })
-    const { featureFlags: f, featureFlagPayloads: payloads } = await c.getAllFlagsAndPayloads('ann', { personProperties: attributes })
+    const { featureFlags: f, featureFlagPayloads: payloads } = await c.getAllFlagsAndPayloads('ann', {
+      personProperties: attributes,
+      groups: { company: 'acme' },
+      groupProperties: { company: { seats: 20 } },
+    })
     await c.shutdown()
-    return { pro: f.pro, price: payloads.price, theme: f.theme, banner: payloads.banner, missing: f.missing }
+    return { pro: f.pro, price: payloads.price, theme: f.theme, banner: payloads.banner, missing: f.missing, retired: f.retired, seats: f.seats }
   },
   async 'growthbook-node'() {
     const { GrowthBook } = await import('@growthbook/growthbook')
