@@ -50,7 +50,7 @@ func (s *Server) addFeatures(opts *Options) {
 	// Ingestion.
 	s.intake = intake.Register(env, log, opts.intake())
 	s.intake.Governance.Register(env, exporter, s.intake.ReplayDeadLetters)
-	imports.Register(env, s.intake, opts.FS, opts.ImportDir)
+	imports.Register(env, s.intake, runner.SQL, opts.FS, opts.ImportDir)
 	topics.Register(env, s.intake, opts.Notify.AllowPrivate)
 	replay.Register(env, log)
 

@@ -140,6 +140,14 @@ func (f *sendFlags) send(ctx context.Context, env *environment, config importer.
 		}
 	}
 	config.Connections = f.Connections
+	config.Select = func(ctx context.Context, statement string) ([][]any, error) {
+		var result struct{ Rows [][]any }
+		text, err := c.SQL(ctx, statement)
+		if err == nil {
+			err = json.Unmarshal(text, &result)
+		}
+		return result.Rows, err
+	}
 
 	run := importer.New(remoteServer{c, client.Compression(f.Compression)}, config)
 	stop := m.show(env, run.Progress)

@@ -5,6 +5,8 @@ import (
 	"bytes"
 	"errors"
 	"io"
+
+	"spoor/server/ingestion/compat"
 )
 
 // isDocument reports whether JSON is not one record per line: it is an array, or objects that span
@@ -98,7 +100,11 @@ func (r *valueReader) value(data []byte) (size int, err error) {
 	for i := 0; i < len(data); {
 		switch c := data[i]; c {
 		case '"':
-			end, closed := stringEnd(data, i)
+			end := compat.SkipValue(data, i)
+			closed := end >= 0
+			if !closed {
+				end = len(data)
+			}
 			if bytes.IndexByte(data[i:end], '\n') >= 0 {
 				return 0, errBrokenValue
 			}

@@ -79,6 +79,10 @@ func (r *eventReader) nextEvent() (line []byte, from record, err error) {
 	if skipped {
 		return nil, from, nil
 	}
+	if r.mapping.identity != nil {
+		members, _ := compat.Split(nil, text) // it was converted
+		r.names.identify(r.mapping.identity(members))
+	}
 	return converted, from, nil
 }
 

@@ -3,6 +3,7 @@ package importer
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -11,6 +12,29 @@ import (
 
 // pageViewed is the name of page views in Spoor's own SDK.
 const pageViewed = "page_viewed"
+
+// cookielessPrefix begins the anonymousId of a row without any ID. Earlier versions rejected such rows.
+const cookielessPrefix = "cookieless-"
+
+var ga4Columns = columns{
+	vendor: "ga4",
+	properties: map[string]string{
+		"items": "items", "event_value_in_usd": "event_value_in_usd", "ecommerce.transaction_id": "transaction_id",
+		"ecommerce.purchase_revenue": "revenue", "ecommerce.refund_value": "refund_value",
+		"ecommerce.shipping_value": "shipping_value", "ecommerce.tax_value": "tax_value",
+	},
+	context: map[string]string{
+		"collected_traffic_source.manual_source": "utmSource", "collected_traffic_source.manual_medium": "utmMedium",
+		"collected_traffic_source.manual_term": "utmTerm", "collected_traffic_source.manual_content": "utmContent",
+		"collected_traffic_source.manual_campaign_name": "campaign", "geo.region": "region", "geo.city": "city",
+		"device.category": "device", "device.operating_system": "os", "device.language": "locale",
+	},
+	skipped: []string{
+		"event_name", "event_timestamp", "event_params", "user_id", "user_pseudo_id", "user_properties",
+		"event_date", "event_previous_timestamp", "event_server_timestamp_offset", "event_bundle_sequence_id",
+		"device.web_info.browser", "geo.country",
+	},
+}
 
 // readGA4 adds an event of the BigQuery export of Google Analytics 4. Parameters become properties, except
 // those about the page, the campaign and the session, which become the context that Spoor's own SDK sends.
@@ -23,13 +47,17 @@ func readGA4(b *compat.Batch, record []byte) error {
 	if string(head.Name) == "page_view" {
 		head.Name = []byte(pageViewed)
 	}
+	if len(head.UserID) == 0 && len(head.AnonymousID) == 0 {
+		// The visitor has declined cookies. A common ID would be one person with the events of all such visitors.
+		head.AnonymousID = append([]byte(cookielessPrefix), compat.DeriveID(idSpace, identityInGA4(e))...)
+	}
 	micros, err := strconv.ParseInt(string(e.ID("event_timestamp")), 10, 64)
 	if err != nil {
 		b.Refuse(index, nil, codeInvalidValue, fmt.Sprintf("event_timestamp is %.50q instead of microseconds since 1970",
 			e.Get("event_timestamp")))
 		return nil
 	}
-	head.Time = quote(time.UnixMicro(micros).UTC().Format(time.RFC3339Nano))
+	head.Time = compat.FormatTime(time.UnixMicro(micros))
 
 	var properties, context compat.Fields
 	parameters := keyedValues(e.Get("event_params"))
@@ -50,33 +78,13 @@ func readGA4(b *compat.Batch, record []byte) error {
 	for i := range parameters {
 		properties.Copy(&parameters[i])
 	}
-	for _, name := range []string{"items", "event_value_in_usd"} {
-		if value := e.Get(name); len(value) > len("[]") && !properties.HasValue(name) {
-			properties.Set(name, value)
-		}
-	}
-	if revenue := e.Object("ecommerce").Get("purchase_revenue"); revenue != nil && !properties.HasValue("revenue") {
-		properties.Set("revenue", revenue)
-	}
-
-	campaign := e.Object("collected_traffic_source")
-	context.SetString("utmSource", campaign.ID("manual_source"))
-	context.SetString("utmMedium", campaign.ID("manual_medium"))
-	context.SetString("campaign", campaign.ID("manual_campaign_name"))
-	context.SetString("utmTerm", campaign.ID("manual_term"))
-	context.SetString("utmContent", campaign.ID("manual_content"))
 	device := e.Object("device")
-	context.SetString("device", device.ID("category"))
-	context.SetString("os", device.ID("operating_system"))
-	context.SetString("locale", device.ID("language"))
 	context.SetString("browser", compat.First(device.Object("web_info").ID("browser"), device.ID("browser")))
-	place := e.Object("geo")
-	context.SetString("country", countryCode(place.ID("country")))
-	context.SetString("region", place.ID("region"))
-	context.SetString("city", place.ID("city"))
+	context.SetString("country", countryCode(e.Object("geo").ID("country")))
+	ga4Columns.sort(e, "", &properties, &context)
 
-	// Every event repeats the user properties. Those that it has set are enough.
-	if traits := traitsSetBy(e, micros); len(traits) > 0 {
+	// Every event repeats the user properties. The one that has set them may be in no file.
+	if traits := keyedValues(e.Get("user_properties")); len(traits) > 0 {
 		if err := b.Identify(index, &head, traits.AppendJSON(nil), false); err != nil {
 			return err
 		}
@@ -84,48 +92,42 @@ func readGA4(b *compat.Batch, record []byte) error {
 	return b.Event(index, &head, &properties, &context)
 }
 
+// identityInGA4 is Mapping.identity. It leaves out what Google adds between the intraday and the daily table.
+func identityInGA4(e compat.Object) []byte {
+	identity := appendIdentity(nil, e, "event_name", "event_timestamp", "user_pseudo_id", "user_id", "stream_id",
+		"event_bundle_sequence_id", "batch_page_id", "batch_ordering_id", "batch_event_index")
+	identity = appendIdentity(identity, e.Object("ecommerce"), "transaction_id")
+	parameters := keyedValues(e.Get("event_params"))
+	slices.SortFunc(parameters, func(a, b compat.Member) int { return bytes.Compare(a.Name, b.Name) })
+	for _, m := range parameters {
+		text := compat.String(m.Value)
+		if number, err := strconv.ParseFloat(string(m.Value), 64); err == nil { // 9.0 is 9
+			text = strconv.AppendFloat(nil, number, 'g', -1, 64)
+		}
+		identity = compat.Quote(compat.Quote(identity, m.Name), text)
+	}
+	for _, item := range compat.Objects(e.Get("items")) {
+		identity = appendIdentity(identity, item, "item_id", "item_name", "item_variant", "quantity")
+	}
+	return identity
+}
+
 // keyedValues returns a list such as [{"key":"page","value":{"string_value":"/"}}] as an object.
 func keyedValues(list []byte) compat.Object {
 	var out compat.Object
-	eachPair(list, func(key []byte, value compat.Object) {
-		if typed := typedValue(value); len(key) > 0 && typed != nil {
+	for _, pair := range compat.Objects(list) {
+		if key, typed := pair.ID("key"), typedValue(pair.Object("value")); len(key) > 0 && typed != nil {
 			out = out.With(string(key), typed)
 		}
-	})
+	}
 	return out
-}
-
-// eachPair calls f with the keys and values of such a list. Anything else has none.
-func eachPair(list []byte, f func(key []byte, value compat.Object)) {
-	_ = compat.Each(list, func(_ int, item []byte) error { // valid, as part of the record
-		if pair, err := compat.Split(nil, item); err == nil {
-			f(pair.ID("key"), pair.Object("value"))
-		}
-		return nil
-	})
 }
 
 // typedValue returns the member that is set. BigQuery exports whole numbers as text.
 func typedValue(value compat.Object) []byte {
-	if text := value.Get("string_value"); text != nil {
-		return text
+	number := compat.First(value.Get("int_value"), value.Get("double_value"), value.Get("float_value"))
+	if text := compat.String(number); len(text) > 0 && parseJSON(string(text)).IsValid() {
+		number = text
 	}
-	for _, name := range []string{"int_value", "double_value", "float_value"} {
-		if number := value.ID(name); parseNumber(string(number), "") != nil && len(number) > 0 {
-			return bytes.Clone(number)
-		}
-	}
-	return nil
-}
-
-// traitsSetBy returns the user properties that the event at a time has set.
-func traitsSetBy(e compat.Object, micros int64) compat.Object {
-	var traits compat.Object
-	eachPair(e.Get("user_properties"), func(key []byte, value compat.Object) {
-		setAt, err := strconv.ParseInt(string(value.ID("set_timestamp_micros")), 10, 64)
-		if typed := typedValue(value); err == nil && setAt >= micros-time.Second.Microseconds() && typed != nil {
-			traits = traits.With(string(key), typed)
-		}
-	})
-	return traits
+	return compat.First(value.Get("string_value"), number)
 }

@@ -7,6 +7,7 @@
 package importer
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -37,6 +38,8 @@ type Config struct {
 	RejectsTo   io.Writer        // writes all rejects as NDJSON; may be nil
 	Now         func() time.Time // default time.Now
 	PerSecond   int              // maximum rate; 0 means no limit
+	// Select returns the rows of a SQL statement about the events of the destination. It may be nil.
+	Select func(ctx context.Context, statement string) ([][]any, error)
 }
 
 // Summary is the result of an import. It is printed as JSON.
@@ -237,6 +240,7 @@ func (m *Import) readAll(ctx context.Context, index int, s Source, full, free ch
 	}
 	b.reset(index, s.Name, events.unit())
 	first := int64(0)
+	isLookedUp := m.config.Select == nil
 	for {
 		event, from, err := events.nextEvent()
 		if first == 0 {
@@ -263,6 +267,10 @@ func (m *Import) readAll(ctx context.Context, index int, s Source, full, free ch
 			m.skipped++
 			continue
 		}
+		if !isLookedUp && events.names.identity != nil && wasNamedByPosition(event) {
+			isLookedUp = true
+			events.names.byPosition = m.isStored(ctx, s.Name, events.names.positionID(from))
+		}
 		for item := range itemsOf(event) {
 			m.events.Add(1)
 			if len(b.ends) == m.config.BatchLines || len(b.ends) > 0 && len(b.data)+len(item) > maxBatchBytes {
@@ -282,6 +290,21 @@ func (m *Import) readAll(ctx context.Context, index int, s Source, full, free ch
 			events.names.used = false // its own id does not matter
 		}
 	}
+}
+
+// wasNamedByPosition reports whether earlier versions stored a vendor's converted record with a generated eventId.
+func wasNamedByPosition(lines []byte) bool {
+	return bytes.Contains(lines, []byte(`{"eventName":`)) && !bytes.Contains(lines, []byte(cookielessPrefix))
+}
+
+// isStored reports whether the destination has the eventId that earlier versions gave to the first event of a source.
+func (m *Import) isStored(ctx context.Context, source, eventID string) bool {
+	rows, err := m.config.Select(ctx, "SELECT 1 FROM events WHERE event_id = '"+eventID+"' LIMIT 1")
+	if err != nil {
+		m.warnings = append(m.warnings, fmt.Sprintf("%s: if an earlier version of Spoor has imported this file, "+
+			"its events now count twice; cannot check that: %v", source, err))
+	}
+	return len(rows) > 0
 }
 
 // reject counts a record that cannot be sent, from the source of the batch.

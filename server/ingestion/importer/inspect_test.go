@@ -51,7 +51,7 @@ func TestExportsAreRecognizedByTheirFields(t *testing.T) {
 	require.Equal(t, []string{
 		`{"type":"identify","anonymousId":"1.2","timestamp":"2026-05-01T10:00:00Z","event":"page_viewed","traits":{"plan":"pro"}}`,
 		`{"eventName":"page_viewed","anonymousId":"1.2","timestamp":"2026-05-01T10:00:00Z","properties":{"n":5},` +
-			`"context":{"sessionId":"77","device":"mobile","browser":"Chrome","country":"DE","page":{"url":"https://x.example/a"}}}`,
+			`"context":{"sessionId":"77","browser":"Chrome","country":"DE","device":"mobile","page":{"url":"https://x.example/a"}}}`,
 	}, events)
 
 	_, err := Inspect(file(t, "imported_visitors.csv", "date,visitors,pageviews,bounces,visits,visit_duration\n2026-05-01,1,1,1,1,1\n"))

@@ -85,6 +85,8 @@ type Mapping struct {
 	// For the formats in Known, which have none of the above.
 	vendor string
 	read   func(b *compat.Batch, record []byte) error
+	// identity returns what tells a record from others, if the product exports no IDs. It must not change.
+	identity func(record compat.Object) []byte
 }
 
 // unknownSetting is how the YAML package names a setting that a Mapping does not have.
@@ -265,12 +267,11 @@ func (m *Mapping) Append(dst, object []byte) (out []byte, skipped bool, err erro
 		name = other
 	}
 	when := m.text(r, m.Timestamp)
+	if when, err = m.eventTime(when); err != nil {
+		return dst, false, err
+	}
 	if event.StandsForNoTime(when) {
-		m.untimed++ // the server records what was sent
-	} else {
-		if when, err = m.parseTime(when); err != nil {
-			return dst, false, err
-		}
+		m.untimed++
 	}
 	id := m.text(r, m.EventID)
 	if id != "" && m.Revision > 0 {
@@ -308,10 +309,7 @@ func (m *Mapping) Append(dst, object []byte) (out []byte, skipped bool, err erro
 }
 
 // quote returns text as JSON. Invalid UTF-8 was rejected when the record was read.
-func quote(text string) []byte {
-	b, _ := jsontext.AppendQuote(nil, text)
-	return b
-}
+func quote(text string) []byte { return compat.Quote(nil, []byte(text)) }
 
 func (m *Mapping) object(r fields, o Object) (jsontext.Value, error) {
 	switch {
@@ -476,4 +474,12 @@ func (m *Mapping) parseTime(text string) (rfc3339 string, err error) {
 		return "", fmt.Errorf("invalid time: the year %d is not between 1900 and 2199", t.Year())
 	}
 	return t.Format(time.RFC3339Nano), nil
+}
+
+// eventTime is parseTime for the timestamp of an event. One that was never set stays as it is, for the server to record.
+func (m *Mapping) eventTime(text string) (string, error) {
+	if text = strings.TrimSpace(text); event.StandsForNoTime(text) {
+		return text, nil
+	}
+	return m.parseTime(text)
 }

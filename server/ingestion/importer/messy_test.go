@@ -193,7 +193,10 @@ func TestTimesHaveTheZoneThatTheyName(t *testing.T) {
 		{"", "yesterday", "!invalid time"},
 		{"", "2026-13-01", "!invalid time"},
 		{"", "46357", "!between 1973 and 2199"},
-		{"", "0", "!between 1973 and 2199"},
+		{"", "0", "0"}, // never set, which the server records
+		{"", "-1", "-1"},
+		{"", "1970-01-01 01:00:00", "1970-01-01 01:00:00"},
+		{"", "5000000", "!between 1973 and 2199"},
 		{"", "2569-12-01 10:00:00", "2026-12-01T10:00:00Z"},
 		{"", "٢٠٢٦-١٢-٠١ ١٠:٠٠", "2026-12-01T10:00:00Z"},
 		{"", "2300-12-01 10:00:00", "!the year 2300"},

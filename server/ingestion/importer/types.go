@@ -92,11 +92,7 @@ func stringOf(v jsontext.Value) string {
 	if v.Kind() != '"' {
 		return string(v)
 	}
-	text, err := jsontext.AppendUnquote(nil, v)
-	if err != nil {
-		return ""
-	}
-	return string(text)
+	return string(compat.String(v))
 }
 
 // parseJSON returns text as compact JSON, or nil if it is not valid. Odd values such as NaN are repaired.

@@ -20,11 +20,14 @@ import (
 var Known = map[string]*Mapping{
 	"segment":   {vendor: "segment", read: segment.Import},
 	"posthog":   {vendor: "posthog", read: posthog.Import},
-	"mixpanel":  {vendor: "mixpanel", read: mixpanel.Import},
+	"mixpanel":  {vendor: "mixpanel", read: mixpanel.Import, identity: identityInMixpanel},
 	"amplitude": {vendor: "amplitude", read: amplitude.Import},
-	"ga4":       {vendor: "ga4", read: readGA4},
-	"plausible": {vendor: "plausible", read: readPlausible},
+	"ga4":       {vendor: "ga4", read: readGA4, identity: identityInGA4},
+	"plausible": {vendor: "plausible", read: readPlausible, identity: identityInPlausible},
 }
+
+// identityInMixpanel is Mapping.identity, for old events that have no $insert_id.
+func identityInMixpanel(e compat.Object) []byte { return e.AppendJSON(nil) }
 
 // appendItems appends the event and the identify calls of a vendor's record, one per line, without the
 // last newline. skipped is true if the record contains nothing to store.
@@ -67,7 +70,7 @@ func (m *Mapping) appendItems(dst, record []byte) (out []byte, skipped bool, err
 // objectColumns are the columns of exports that hold objects.
 var objectColumns = map[string]bool{
 	"properties": true, "set": true, "set_once": true, // PostHog, Mixpanel
-	"event_properties": true, "user_properties": true, "groups": true, // Amplitude
+	"event_properties": true, "user_properties": true, "groups": true, "group_properties": true, "plan": true, // Amplitude
 	"context": true, "traits": true, // Segment
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"spoor/engine/query/sql"
 	"spoor/internal/vfs"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
@@ -17,8 +18,8 @@ import (
 )
 
 // Register adds the feature to a server. dir is for the files; "" allows no imports.
-func Register(env *platform.Env, in *intake.Intake, fsys vfs.FS, dir string) {
-	a := &API{env: env, intake: in, fs: fsys, dir: dir, uploads: map[string]*upload{}}
+func Register(env *platform.Env, in *intake.Intake, statements *sql.Engine, fsys vfs.FS, dir string) {
+	a := &API{env: env, intake: in, sql: statements, fs: fsys, dir: dir, uploads: map[string]*upload{}}
 	if dir != "" {
 		if err := fsys.RemoveAll(dir); err != nil {
 			env.Log.Warn("cannot delete files of earlier imports", "error", err)

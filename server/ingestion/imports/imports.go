@@ -27,6 +27,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"spoor/engine/query/sql"
 	"spoor/internal/vfs"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
@@ -100,6 +101,7 @@ type upload struct {
 type API struct {
 	env    *platform.Env
 	intake *intake.Intake
+	sql    *sql.Engine
 	fs     vfs.FS
 	dir    string // where files are kept; "" for no imports
 

@@ -66,7 +66,7 @@ func (a *API) start(id string, settings []byte, to importer.Destination) (any, e
 	u.cancel = cancel
 	limited := &limitedWriter{to: bufio.NewWriter(rejects), room: maxRejectBytes}
 	u.run = importer.New(to, importer.Config{
-		Connections: connections, KeepRejects: shownRejects, RejectsTo: limited, Now: a.env.Now,
+		Connections: connections, KeepRejects: shownRejects, RejectsTo: limited, Now: a.env.Now, Select: a.selectRows,
 	})
 	for i := range sources {
 		sources[i].Stopped = ctx.Err
@@ -210,4 +210,13 @@ func (a *API) WriteRejects(id string, out *bytes.Buffer) error {
 		out.WriteString("\r\n")
 	}
 	return nil
+}
+
+// selectRows is importer.Config.Select.
+func (a *API) selectRows(ctx context.Context, statement string) ([][]any, error) {
+	result, err := a.sql.Run(ctx, statement, "")
+	if err != nil {
+		return nil, err
+	}
+	return result.Rows, nil
 }

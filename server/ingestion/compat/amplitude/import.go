@@ -3,7 +3,7 @@ package amplitude
 import "spoor/server/ingestion/compat"
 
 // exported maps the columns of the Export API to the members that clients send. Columns that are not
-// listed are computed by Amplitude and left out.
+// listed are computed by Amplitude and left out; docs/guides/import.md names them.
 var exported = map[string]string{
 	"event_type": "event_type", "user_id": "user_id", "device_id": "device_id", "$insert_id": "insert_id",
 	"insert_id": "insert_id", "client_event_time": "time", "session_id": "session_id",
@@ -14,6 +14,8 @@ var exported = map[string]string{
 	"device_type": "device_type", "country": "country", "region": "region", "city": "city", "dma": "dma",
 	"location_lat": "location_lat", "location_lng": "location_lng",
 	"price": "price", "quantity": "quantity", "revenue": "revenue", "productId": "productId", "revenueType": "revenueType",
+	"currency": "currency", "group_properties": "group_properties", "plan": "plan", "partner_id": "partner_id",
+	"adid": "adid", "idfa": "idfa", "idfv": "idfv",
 }
 
 // Import adds an event of the Export API.
@@ -29,11 +31,12 @@ func Import(b *compat.Batch, record []byte) error {
 			sent = sent.With(name, e[i].Value)
 		}
 	}
-	for _, other := range [][2]string{{"time", "event_time"}, {"time", "time"}, {"insert_id", "uuid"}} {
-		if sent.Get(other[0]) == nil {
-			sent = sent.With(other[0], e.Get(other[1]))
+	for _, other := range []string{"event_time", "time"} {
+		if !compat.HasTime(sent.Get("time")) && e.Get(other) != nil {
+			sent = sent.With("time", e.Get(other))
 		}
 	}
+	sent = sent.With("insert_id", compat.First(sent.Get("insert_id"), e.Get("uuid")))
 	t := taking{batch: b}
 	t.sentAt, _ = compat.Time(e.Get("client_upload_time"))
 	return t.item(sent.AppendJSON(nil))

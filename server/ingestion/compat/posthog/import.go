@@ -3,7 +3,7 @@ package posthog
 import "spoor/server/ingestion/compat"
 
 // columns are columns of an exported event, and the properties in which SDKs send them.
-var columns = [][2]string{{"set", "$set"}, {"set_once", "$set_once"}, {"elements_chain", "$elements_chain"}}
+var columns = [][2]string{{"set", "$set"}, {"set_once", "$set_once"}, {"elements_chain", "$elements_chain"}, {"ip", "$ip"}}
 
 // Import adds an event of a batch export or of the events API. Both have the properties as they came.
 func Import(b *compat.Batch, record []byte) error {
