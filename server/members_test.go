@@ -340,3 +340,19 @@ func TestACustomRoleSeesNoSmallGroups(t *testing.T) {
 	require.NotContains(t, catalog, "of one")
 	require.NotContains(t, catalog, `"events":1`)
 }
+
+func TestARemovedMemberGetsNoMoreReports(t *testing.T) {
+	n := start(t, server.Options{})
+	owner := browser{testNode: n}.invite("olga@shop.example", "owner")
+	owner.invite("anna@shop.example", "analyst")
+	owner.ask("PUT", "/api/boards/shop", `{"title":"Shop","tiles":[]}`)
+	saved := owner.ask("PUT", "/api/reports/daily",
+		`{"title":"Daily","board":"shop","schedule":{"every":"day"},"emails":["Anna@shop.example","guest@example.com"]}`)
+	require.Equal(t, 200, saved.status, "%s", saved.body)
+	for _, m := range owner.ask("GET", "/api/members", "").json(t)["members"].([]any) {
+		if m := m.(map[string]any); m["role"] == "analyst" {
+			require.Equal(t, 200, owner.ask("DELETE", fmt.Sprint("/api/members/", m["id"]), "").status)
+		}
+	}
+	require.Equal(t, []any{"guest@example.com"}, owner.ask("GET", "/api/reports/daily", "").json(t)["emails"])
+}

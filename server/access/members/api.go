@@ -1,6 +1,7 @@
 package members
 
 import (
+	"context"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -13,11 +14,13 @@ import (
 	"spoor/server/core/platform"
 )
 
-// APIOptions say how members can sign in besides with a password or a passkey.
+// APIOptions say how members can sign in besides with a password or a passkey, and what ends when they leave.
 type APIOptions struct {
 	Provider *ProviderOptions // nil: there is no identity provider
 	// UserRole is for people whom a proxy names in httpd.Options.UserHeader, and who have no account; "" keeps them out.
 	UserRole string
+	// OnRemoval stops what the project sends to the address of a member who was removed.
+	OnRemoval func(ctx context.Context, email string) error
 }
 
 // API signs members in and out. It implements httpd.Sessions.
@@ -47,7 +50,7 @@ func Register(env *platform.Env, m *Members, opts APIOptions) {
 		{Method: "GET", Path: "/api/members", Name: "members", Key: auth.Admin, JSON: m.List},
 		{Method: "POST", Path: "/api/members/*/reset", Name: "member_reset", Key: auth.Admin, MaxBody: httpd.SmallBody, Audit: "member.reset_password", JSON: m.Reset},
 		{Method: "PUT", Path: "/api/members/*", Name: "member", Key: auth.Admin, MaxBody: httpd.SmallBody, Versioned: true, Audit: "member.save", JSON: m.Put},
-		{Method: "DELETE", Path: "/api/members/*", Name: "member", Key: auth.Admin, Versioned: true, Audit: "member.delete", JSON: m.Delete},
+		{Method: "DELETE", Path: "/api/members/*", Name: "member", Key: auth.Admin, Versioned: true, Audit: "member.delete", JSON: a.deleteMember},
 		{Method: "PUT", Path: "/api/roles/*", Name: "role", Key: auth.Admin, MaxBody: httpd.SmallBody, Versioned: true, Audit: "role.save", JSON: m.PutRole},
 		{Method: "DELETE", Path: "/api/roles/*", Name: "role", Key: auth.Admin, Versioned: true, Audit: "role.delete", JSON: m.DeleteRole},
 		{Method: "POST", Path: "/api/invitations", Name: "invitations", Key: auth.Admin, MaxBody: httpd.SmallBody, Audit: "member.invite", JSON: m.Invite},
@@ -355,4 +358,13 @@ func newCookie(name, value string, sites fasthttp.CookieSameSite, maxAge int) *f
 	c.SetSameSite(sites)
 	c.SetMaxAge(maxAge)
 	return c
+}
+
+func (a *API) deleteMember(c *api.Request) (any, error) {
+	m := a.members.ByID(c.Name)
+	result, err := a.members.Delete(c)
+	if err != nil || m == nil {
+		return result, err
+	}
+	return result, a.OnRemoval(c.Context, m.Email)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Register adds the feature to a server.
-func Register(env *platform.Env, runner *queries.Runner, sender *notify.Sender) {
+func Register(env *platform.Env, runner *queries.Runner, sender *notify.Sender) *Reports {
 	r := New(env.Documents, Options{
 		Sender: sender, Dashboard: env.DashboardURL, Log: env.Log, Now: env.Now, Random: env.Random,
 		Query: func(ctx context.Context, text string) ([]byte, error) {
@@ -37,6 +37,7 @@ func Register(env *platform.Env, runner *queries.Runner, sender *notify.Sender) 
 		{Method: "GET", Path: UnsubscribePath, Name: "unsubscribe", Key: auth.Open, HTTP: p.getUnsubscribe},
 		{Method: "POST", Path: UnsubscribePath, Name: "unsubscribe", Key: auth.Open, MaxBody: httpd.SmallBody, Node: httpd.LeaderNode, Audit: "report.unsubscribe", HTTP: p.postUnsubscribe},
 	})
+	return r
 }
 
 // pages serves HTML.

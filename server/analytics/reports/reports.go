@@ -8,6 +8,7 @@ package reports
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -274,6 +275,17 @@ func (r *Reports) Put(c *api.Request) (any, error) {
 		return nil, err
 	}
 	return r.status(report), nil
+}
+
+// RemoveReader takes an address off all reports.
+func (r *Reports) RemoveReader(ctx context.Context, email string) (err error) {
+	for _, stored := range r.reports.AllStored() {
+		err = errors.Join(err, r.reports.Update(ctx, stored.Name, func(report *Report) error {
+			report.Emails = slices.DeleteFunc(report.Emails, func(other string) bool { return strings.EqualFold(other, email) })
+			return nil
+		}))
+	}
+	return err
 }
 
 func (s *Schedule) same(other *Schedule) bool {

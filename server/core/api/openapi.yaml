@@ -2782,7 +2782,7 @@ paths:
     delete:
       operationId: deleteMember
       summary: Delete an account
-      description: Needs an admin key. Dashboards and saved queries of the member stay.
+      description: Needs an admin key. Dashboards and saved queries of the member stay. Reports no longer go to the address.
       parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
         "200": {description: Deleted., content: {application/json: {schema: {type: object, required: [deleted], additionalProperties: false, properties: {deleted: {const: true}}}}}}
@@ -3406,7 +3406,7 @@ components:
             column: {type: integer, minimum: 1}
             hint: {type: string}
     Timestamp:
-      description: "RFC 3339 with a zone, or the time since 1970 in seconds, milliseconds, microseconds or nanoseconds, which the size of the number tells. Between 1900 and 2199. The default is the time of arrival."
+      description: "RFC 3339 with a zone, or the time since 1970 in seconds, milliseconds, microseconds or nanoseconds, which the size of the number tells. Between 1900 and 2199; a number must have at least nine digits. The default is the time of arrival, also for a time that was never set, such as 0, -1 or 1970-01-01T00:00:00Z."
       oneOf: [{type: string, format: date-time}, {type: integer}]
     Event:
       type: object
