@@ -370,6 +370,11 @@ func (s *fileSet) replace(gone, added []*file) {
 	s.mu.Lock()
 	s.current = &version{files: s.current.after(gone, added)}
 	s.mu.Unlock()
+	s.retire(gone)
+}
+
+// retire deletes files that are no longer current after their last reader.
+func (s *fileSet) retire(gone []*file) {
 	for _, f := range gone {
 		f.obsolete.Store(true)
 		f.release()

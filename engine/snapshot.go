@@ -516,13 +516,7 @@ func (s *fileSet) become(files []*file) {
 	gone := s.current.files
 	s.current = &version{files: files}
 	s.mu.Unlock()
-	for _, f := range gone {
-		f.obsolete.Store(true)
-		f.release()
-	}
-	s.mu.Lock()
-	s.kept = slices.DeleteFunc(append(s.kept, gone...), (*file).closed)
-	s.mu.Unlock()
+	s.retire(gone)
 }
 
 // EachObject calls f with every object of offloaded segments, needed or not, as a local file that

@@ -3,8 +3,6 @@ package index
 import (
 	"fmt"
 	"math/bits"
-
-	"github.com/RoaringBitmap/roaring/v2"
 )
 
 // Bits is a mutable set of persons: bit p%64 of word p/64. It is faster than Persons if most
@@ -75,13 +73,6 @@ func (b Bits) AppendOrdinals(dst []uint32) []uint32 {
 		}
 	}
 	return dst
-}
-
-// Persons returns a copy as Persons.
-func (b Bits) Persons() *Persons {
-	r := roaring.FromDense(b, true)
-	r.RunOptimize()
-	return wrapPersons(r)
 }
 
 // Put writes the persons of p into an empty set that is long enough.

@@ -115,12 +115,6 @@ func rest(b *block, g, had uint64) bool {
 	return had&1 != 0
 }
 
-// HasAll sets maybe[i] to Has(hashes[i]). Both slices have the same length.
-func (f *Bloom) HasAll(hashes []uint64, maybe []bool) {
-	clear(maybe[:len(hashes)])
-	f.orAll(hashes, maybe)
-}
-
 // orAll sets maybe[i] if Has(hashes[i]), and leaves the others unchanged.
 func (f *Bloom) orAll(hashes []uint64, maybe []bool) {
 	maybe = maybe[:len(hashes)]

@@ -70,12 +70,12 @@ func TestAFilterNeverDeniesAKeyAndAdmitsFewStrangers(t *testing.T) {
 		}
 		require.LessOrEqual(t, float64(same)/n, c.twiceAdded)
 		maybe := make([]bool, n)
-		f.HasAll(keys, maybe)
+		hasAll(f, keys, maybe)
 		require.NotContains(t, maybe, false)
 
 		admitted := 0
 		strangers := randomHashes(n, 2)
-		f.HasAll(strangers, maybe)
+		hasAll(f, strangers, maybe)
 		for i, k := range strangers {
 			require.Equal(t, f.Has(k), maybe[i])
 			if maybe[i] {
@@ -100,7 +100,7 @@ func TestABatchOfAnyLengthAnswersLikeSingleKeys(t *testing.T) {
 		for i := range maybe {
 			maybe[i] = i%2 == 0 // what was there before does not matter
 		}
-		f.HasAll(keys, maybe)
+		hasAll(f, keys, maybe)
 		for i, k := range keys {
 			require.Equal(t, f.Has(k), maybe[i])
 		}
@@ -210,7 +210,7 @@ func BenchmarkBloom(b *testing.B) {
 		maybe := make([]bool, batch)
 		for i := 0; i < b.N; i += batch {
 			at := i % len(strangers)
-			f.HasAll(strangers[at:at+batch], maybe)
+			hasAll(f, strangers[at:at+batch], maybe)
 		}
 		sink = maybe[0]
 	})
@@ -232,3 +232,8 @@ func BenchmarkBloom(b *testing.B) {
 }
 
 var sink bool
+
+func hasAll(f *Bloom, hashes []uint64, maybe []bool) {
+	clear(maybe[:len(hashes)])
+	f.orAll(hashes, maybe)
+}

@@ -36,9 +36,8 @@ type Directory struct {
 	refs atomic.Pointer[[]*refChunk]
 	strs atomic.Pointer[[][]byte]
 
-	free  int   // free bytes in the current chunk for short strings
-	chunk int   // its number
-	bytes int64 // in all chunks
+	free  int // free bytes in the current chunk for short strings
+	chunk int // its number
 
 	touched byte // keeps the compiler from dropping the reads of Prefetch
 }
@@ -130,7 +129,6 @@ func (d *Directory) GetOrAdd(str []byte) (ord uint32, added bool) {
 	if int(ord>>refChunkBits) == len(refs) {
 		refs = append(refs[:len(refs):len(refs)], new(refChunk))
 		d.refs.Store(&refs)
-		d.bytes += refsPerChunk * 8
 	}
 	refs[ord>>refChunkBits][ord&(refsPerChunk-1)] = ref
 	d.table.insert(tag, ord)
@@ -151,7 +149,6 @@ func (d *Directory) store(str []byte) uint64 {
 		}
 		chunks = append(chunks[:len(chunks):len(chunks)], make([]byte, size))
 		d.strs.Store(&chunks)
-		d.bytes += int64(size)
 		last := len(chunks) - 1
 		if size == len(str) {
 			copy(chunks[last], str)
@@ -172,6 +169,3 @@ func (d *Directory) store(str []byte) uint64 {
 func (d *Directory) Forget(ord uint32) {
 	(*d.refs.Load())[ord>>refChunkBits][ord&(refsPerChunk-1)] &^= MaxStringBytes
 }
-
-// Bytes returns the memory size. It needs the same lock as GetOrAdd.
-func (d *Directory) Bytes() int64 { return d.bytes + 8*int64(len(d.table.slots)) }

@@ -64,8 +64,8 @@ func TestADirectoryKeepsManyTexts(t *testing.T) {
 	}
 	_, ok := d.Get(userID(id, n))
 	require.False(t, ok)
-	t.Logf("%d bytes per text of 36", d.Bytes()/n)
-	require.Less(t, d.Bytes()/n, int64(68))
+	t.Logf("%d bytes per text of 36", directoryBytes(d)/n)
+	require.Less(t, directoryBytes(d)/n, int64(68))
 }
 
 // userID fills id with 36 characters that differ for every i.
@@ -184,5 +184,13 @@ func BenchmarkDirectory(b *testing.B) {
 			sink = full.Text(uint32(order[i%n]))[0] == 0
 		}
 	})
-	b.ReportMetric(float64(full.Bytes())/n, "B/id")
+	b.ReportMetric(float64(directoryBytes(full))/n, "B/id")
+}
+
+func directoryBytes(d *Directory) int64 {
+	size := 8 * (len(d.table.slots) + refsPerChunk*len(*d.refs.Load()))
+	for _, chunk := range *d.strs.Load() {
+		size += len(chunk)
+	}
+	return int64(size)
 }

@@ -236,19 +236,6 @@ func (f *Filters) Forgot() int32 {
 func (f *Filters) Add(hash uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.add(hash)
-}
-
-// AddAll adds several ids.
-func (f *Filters) AddAll(hashes []uint64) {
-	f.mu.Lock()
-	for _, h := range hashes {
-		f.add(h)
-	}
-	f.mu.Unlock()
-}
-
-func (f *Filters) add(hash uint64) bool {
 	g := f.gens[len(f.gens)-1]
 	if g.keys >= g.capacity {
 		g = newGeneration(g.number+1, g.first, max(g.capacity, min(2*g.capacity, maxFilterKeys)))

@@ -42,7 +42,7 @@ func requireAll(t testing.TB, f *Filters, keys []uint64) {
 func TestFiltersGrowByGenerationsAndDenyNothing(t *testing.T) {
 	f := fresh(t, filterDisk(t), 1000)
 	keys := randomHashes(20_000, 1)
-	f.AddAll(keys[:10_000])
+	addAll(f, keys[:10_000])
 	for _, k := range keys[10_000:] {
 		f.Add(k)
 	}
@@ -143,7 +143,7 @@ func TestFiltersAfterAPowerCutNeverDenyWhatTheyCover(t *testing.T) {
 			f.fsys = x
 			for image == nil && at < len(keys) {
 				n := min(len(keys), at+1+rng.IntN(300))
-				f.AddAll(keys[at:n])
+				addAll(f, keys[at:n])
 				at = n
 				require.NoError(t, f.Save(uint64(at), rng.IntN(3) == 0))
 			}
@@ -157,7 +157,7 @@ func TestFiltersAfterAPowerCutNeverDenyWhatTheyCover(t *testing.T) {
 			}
 			require.LessOrEqual(t, covered, uint64(at))
 			requireAll(t, g, keys[:covered])
-			g.AddAll(keys[covered:at])
+			addAll(g, keys[covered:at])
 			requireAll(t, g, keys[:at])
 			m, f = image, g
 		}
@@ -169,7 +169,7 @@ func TestFiltersAreRebuiltAfterDamageOfAnyFile(t *testing.T) {
 	m := filterDisk(t)
 	f := fresh(t, m, 500)
 	keys := randomHashes(3_000, 1)
-	f.AddAll(keys)
+	addAll(f, keys)
 	require.NoError(t, f.Save(3_000, true))
 	names := []string{"dedupe-1.bloom", "dedupe-2.bloom", "dedupe-3.bloom"}
 	damages := map[string]func(fsys vfs.FS, name string){
@@ -200,7 +200,7 @@ func TestFiltersAreRebuiltAfterDamageOfAnyFile(t *testing.T) {
 				require.ErrorIs(t, err, ErrCorrupt)
 				require.Zero(t, covered)
 				require.Zero(t, g.Stats().Keys)
-				g.AddAll(keys)
+				addAll(g, keys)
 				require.NoError(t, g.Save(3_001, true))
 				g, covered, err = openFilters(c, testDir, 500)
 				require.NoError(t, err)
@@ -234,7 +234,7 @@ func TestAFailedSaveIsAnErrorAndTheNextOneSucceeds(t *testing.T) {
 		x := vfs.NewFault(m, vfs.Plan{FailAt: n, Err: syscall.EIO})
 		f, _, err := openFilters(x, testDir, 500)
 		require.Error(t, err)
-		f.AddAll(keys)
+		addAll(f, keys)
 		err = f.Save(1_500, true)
 		if call, failed := x.Failed(); !failed {
 			require.NoError(t, err)
@@ -256,7 +256,7 @@ func TestSavingAndStatsRunBesideAdditions(t *testing.T) {
 	f := fresh(t, m, 2_000)
 	keys := randomHashes(30_000, 1)
 	const coveredKeys = 10_000
-	f.AddAll(keys[:coveredKeys])
+	addAll(f, keys[:coveredKeys])
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for range 20 {
@@ -280,7 +280,7 @@ func filterFile(t testing.TB, keys int) (head, rest []byte) {
 	m := filterDisk(t)
 	f := fresh(t, m, 40)
 	f.Reach(20000)
-	f.AddAll(randomHashes(keys, 1))
+	addAll(f, randomHashes(keys, 1))
 	require.NoError(t, f.Save(77, true))
 	b, err := vfs.ReadFile(m, testDir+"/dedupe-1.bloom")
 	require.NoError(t, err)
@@ -312,7 +312,7 @@ func TestAFilterThatIsMostlyEmptyTakesLittleAndIsTheSameWhenItIsRead(t *testing.
 		m := filterDisk(t)
 		f := fresh(t, m, capacity)
 		keys := randomHashes(c.keys, 1)
-		f.AddAll(keys)
+		addAll(f, keys)
 		require.NoError(t, f.Save(7, true))
 		b, err := vfs.ReadFile(m, testDir+"/dedupe-1.bloom")
 		require.NoError(t, err)
@@ -328,7 +328,7 @@ func TestAPackedFilterThatCannotBeWrittenIsAnError(t *testing.T) {
 	for n := 1; ; n++ {
 		fault := vfs.NewFault(filterDisk(t), vfs.Plan{FailAt: n, Err: syscall.EIO, Only: func(op vfs.Op, _ string) bool { return op == vfs.OpWrite || op == vfs.OpSync }})
 		f := fresh(t, fault, 200_000)
-		f.AddAll(randomHashes(50_000, 1))
+		addAll(f, randomHashes(50_000, 1))
 		err := f.Save(7, true)
 		if _, failed := fault.Failed(); !failed {
 			require.NoError(t, err)
@@ -374,7 +374,7 @@ func BenchmarkFilters(b *testing.B) {
 	dir := b.TempDir()
 	f, _, err := OpenFilters(vfs.OS(), dir)
 	require.ErrorIs(b, err, fs.ErrNotExist)
-	f.AddAll(keys)
+	addAll(f, keys)
 	require.NoError(b, f.Save(1, true))
 	b.Run("add", func(b *testing.B) {
 		g, _, _ := OpenFilters(vfs.OS(), b.TempDir())
@@ -402,4 +402,10 @@ func BenchmarkFilters(b *testing.B) {
 			require.NoError(b, f.Save(uint64(i)+2, true))
 		}
 	})
+}
+
+func addAll(f *Filters, hashes []uint64) {
+	for _, h := range hashes {
+		f.Add(h)
+	}
 }

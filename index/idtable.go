@@ -55,7 +55,7 @@ func (t *IDTable) Insert(hash uint64, loc uint32) {
 //		row := it.Loc()
 //	}
 //
-// Insert and Reset invalidate the iterator.
+// Insert invalidates the iterator.
 func (t *IDTable) Find(hash uint64) Candidates {
 	tag := t.tag(hash)
 	return Candidates{slots: t.table.slots, tag: tag, at: t.table.home(tag)}
@@ -88,12 +88,3 @@ func (c *Candidates) Next() bool {
 
 // Loc returns the candidate's row.
 func (c *Candidates) Loc() uint32 { return c.loc }
-
-// Len returns the number of rows.
-func (t *IDTable) Len() int { return t.table.used }
-
-// Bytes returns the memory size.
-func (t *IDTable) Bytes() int { return 8 * len(t.table.slots) }
-
-// Reset removes all rows and keeps the memory.
-func (t *IDTable) Reset() { t.table.reset() }

@@ -35,10 +35,9 @@ func TestAnIDTableFindsWhatAMapFinds(t *testing.T) {
 				n += len(locs)
 				require.Equal(t, locs, candidates(table, h))
 			}
-			require.Equal(t, n, table.Len())
+			require.Equal(t, n, table.table.used)
 			require.Empty(t, candidates(table, hash.Filter(func(h uint64) bool { return model[h] == nil }).Draw(t, "stranger")))
-			table.Reset()
-			require.Zero(t, table.Len())
+			table = newIDTable(0, table.seed)
 			clear(model)
 		}
 	})
@@ -49,7 +48,7 @@ func TestAnIDTableGrowsWithinItsLoadAndFewStrangersMatch(t *testing.T) {
 	keys := randomHashes(300_000, 1)
 	for i, k := range keys {
 		table.Insert(k, uint32(i))
-		require.LessOrEqual(t, float64(table.Len())*8/float64(table.Bytes()), idTableLoad)
+		require.LessOrEqual(t, float64(table.table.used)*8/float64(8*len(table.table.slots)), idTableLoad)
 	}
 	wrong := 0
 	for i, k := range keys {
@@ -61,8 +60,8 @@ func TestAnIDTableGrowsWithinItsLoadAndFewStrangersMatch(t *testing.T) {
 		wrong += len(candidates(table, k))
 	}
 	require.Less(t, wrong, 200, "candidates of another hash: 600,000 look-ups x 300,000 / 2^32 = 42")
-	require.LessOrEqual(t, table.Bytes()/table.Len(), 20)
-	require.LessOrEqual(t, newIDTable(1<<20, 1).Bytes()/(1<<20), 13, "bytes per id when the number is known")
+	require.LessOrEqual(t, 8*len(table.table.slots)/table.table.used, 20)
+	require.LessOrEqual(t, 8*len(newIDTable(1<<20, 1).table.slots)/(1<<20), 13, "bytes per id when the number is known")
 }
 
 func TestChosenHashesDoNotPileUp(t *testing.T) {
@@ -111,7 +110,7 @@ func BenchmarkIDTable(b *testing.B) {
 		table := NewIDTable(n)
 		for i := range b.N {
 			if i%n == 0 {
-				table.Reset()
+				table = NewIDTable(n)
 			}
 			table.Insert(keys[i%n], uint32(i%n))
 		}

@@ -3,7 +3,6 @@ package index
 import (
 	"bytes"
 	"fmt"
-	"iter"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -65,58 +64,19 @@ func (p *Persons) Equal(q *Persons) bool { return p.count == q.count && p.b.Equa
 // Intersects reports whether the sets have a person in common.
 func (p *Persons) Intersects(q *Persons) bool { return p.b.Intersects(q.b) }
 
-// AndCount returns the size of the intersection.
-func (p *Persons) AndCount(q *Persons) int { return int(p.b.AndCardinality(q.b)) }
-
-// OrCount returns the size of the union. It uses the intersection, which is ten times faster than
-// counting the union.
-func (p *Persons) OrCount(q *Persons) int { return p.count + q.count - p.AndCount(q) }
-
-// AndNotCount returns how many persons of p are not in q.
-func (p *Persons) AndNotCount(q *Persons) int { return p.count - p.AndCount(q) }
-
 // And returns the intersection.
 func (p *Persons) And(q *Persons) *Persons { return wrapPersons(roaring.And(p.b, q.b)) }
-
-// Or returns the union.
-func (p *Persons) Or(q *Persons) *Persons { return wrapPersons(roaring.Or(p.b, q.b)) }
-
-// AndNot returns the persons of p that are not in q.
-func (p *Persons) AndNot(q *Persons) *Persons { return wrapPersons(roaring.AndNot(p.b, q.b)) }
-
-// Intersection returns the intersection of sets. Without sets it is empty.
-func Intersection(sets ...*Persons) *Persons {
-	switch len(sets) {
-	case 0:
-		return NewPersons(nil)
-	case 1:
-		return sets[0]
-	}
-	// Start with the smallest: the result only shrinks.
-	sets = slices.Clone(sets)
-	slices.SortFunc(sets, func(a, b *Persons) int { return a.count - b.count })
-	return wrapPersons(roaring.FastAnd(bitmaps(sets)...))
-}
 
 // Union returns the union of sets.
 func Union(sets ...*Persons) *Persons {
 	if len(sets) == 1 {
 		return sets[0]
 	}
-	return wrapPersons(roaring.FastOr(bitmaps(sets)...))
-}
-
-func bitmaps(sets []*Persons) []*roaring.Bitmap {
-	bs := make([]*roaring.Bitmap, len(sets))
+	bitmaps := make([]*roaring.Bitmap, len(sets))
 	for i, s := range sets {
-		bs[i] = s.b
+		bitmaps[i] = s.b
 	}
-	return bs
-}
-
-// All iterates over the persons in ascending order.
-func (p *Persons) All() iter.Seq[uint32] {
-	return func(yield func(uint32) bool) { p.b.Iterate(yield) }
+	return wrapPersons(roaring.FastOr(bitmaps...))
 }
 
 // Each calls f with the persons in ascending order.

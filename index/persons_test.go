@@ -56,7 +56,6 @@ func requirePersons(t require.TestingT, want personModel, got *Persons) {
 	sorted := want.sorted()
 	require.Equal(t, len(want), got.Count())
 	require.True(t, slices.Equal(sorted, got.AppendOrdinals(nil)))
-	require.True(t, slices.Equal(sorted, slices.Collect(got.All())))
 	last, ok := got.Max()
 	require.Equal(t, len(want) > 0, ok)
 	if ok {
@@ -83,13 +82,7 @@ func TestPersonsBehaveLikeAMapOfOrdinals(t *testing.T) {
 
 		requirePersons(t, am, a)
 		requirePersons(t, and, a.And(b))
-		requirePersons(t, or, a.Or(b))
-		requirePersons(t, not, a.AndNot(b))
 		requirePersons(t, all, Union(a, b, c))
-		requirePersons(t, filterModel(and, func(p uint32) bool { return cm[p] }), Intersection(a, b, c))
-		require.Equal(t, len(and), a.AndCount(b))
-		require.Equal(t, len(or), a.OrCount(b))
-		require.Equal(t, len(not), a.AndNotCount(b))
 		require.Equal(t, len(and) > 0, a.Intersects(b))
 		require.Equal(t, maps.Equal(am, bm), a.Equal(b))
 		for p := range bm {
@@ -109,16 +102,16 @@ func TestPersonsBehaveLikeAMapOfOrdinals(t *testing.T) {
 		require.Equal(t, len(am), da.Count())
 		require.Equal(t, len(and), da.AndCount(db))
 		require.True(t, slices.Equal(am.sorted(), da.AppendOrdinals(nil)))
-		requirePersons(t, am, da.Persons())
+		requirePersons(t, am, NewPersons(da.AppendOrdinals(nil)))
 		work := slices.Clone(da)
 		work.And(db)
-		requirePersons(t, and, work.Persons())
+		requirePersons(t, and, NewPersons(work.AppendOrdinals(nil)))
 		copy(work, da)
 		work.Or(db)
-		requirePersons(t, or, work.Persons())
+		requirePersons(t, or, NewPersons(work.AppendOrdinals(nil)))
 		copy(work, da)
 		work.AndNot(db)
-		requirePersons(t, not, work.Persons())
+		requirePersons(t, not, NewPersons(work.AppendOrdinals(nil)))
 		for p := range am {
 			require.True(t, da.Has(p))
 			require.Equal(t, bm[p], db.Has(p))
@@ -133,12 +126,10 @@ func TestPersonsBehaveLikeAMapOfOrdinals(t *testing.T) {
 	})
 }
 
-func TestUnionAndIntersectionOfFewSets(t *testing.T) {
+func TestUnionOfFewSets(t *testing.T) {
 	a := NewPersons([]uint32{1, 2, 3})
 	require.Zero(t, Union().Count())
-	require.Zero(t, Intersection().Count())
 	require.Same(t, a, Union(a))
-	require.Same(t, a, Intersection(a))
 	require.Equal(t, 1, NewPersons([]uint32{5, 5, 5}).Count())
 }
 
@@ -227,7 +218,7 @@ func FuzzParsePersons(f *testing.F) {
 				t.Fatal("not ascending")
 			}
 		}
-		if !p.Equal(NewPersons(all)) || p.Or(other).Count() != p.OrCount(other) || p.AndNot(other).Count() != p.AndNotCount(other) {
+		if !p.Equal(NewPersons(all)) || Union(p, other).Count()+p.And(other).Count() != p.Count()+other.Count() {
 			t.Fatal("operations disagree with the ordinals")
 		}
 		q, err := ParsePersons(p.AppendTo(nil))
@@ -265,21 +256,6 @@ func BenchmarkPersons(b *testing.B) {
 		for range b.N {
 			_, err := ParsePersons(encoded)
 			require.NoError(b, err)
-		}
-	})
-	b.Run("AndCount", func(b *testing.B) {
-		for range b.N {
-			p.AndCount(q)
-		}
-	})
-	b.Run("OrCount", func(b *testing.B) {
-		for range b.N {
-			p.OrCount(q)
-		}
-	})
-	b.Run("Or", func(b *testing.B) {
-		for range b.N {
-			p.Or(q)
 		}
 	})
 	b.Run("Bits AndCount", func(b *testing.B) {

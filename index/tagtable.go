@@ -59,8 +59,3 @@ func (t *tagTable) insert(tag, value uint32) {
 	t.used++
 	t.place(uint64(tag)<<32 | uint64(value) + 1)
 }
-
-func (t *tagTable) reset() {
-	clear(t.slots)
-	t.used = 0
-}

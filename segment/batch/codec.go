@@ -2,7 +2,6 @@ package batch
 
 import (
 	"encoding/binary"
-	"fmt"
 	"hash/crc32"
 	"math"
 	"math/bits"
@@ -363,13 +362,4 @@ func (e *encoder) scale(vals []float64, by float64) bool {
 		e.scaled[i] = int64(x)
 	}
 	return true
-}
-
-// Clone returns a deep copy.
-func (b *Batch) Clone() *Batch {
-	c, err := Decode(b.AppendEncoded(nil))
-	if err != nil {
-		panic(fmt.Sprintf("batch: clone of %d rows: %v", b.N, err))
-	}
-	return c
 }

@@ -70,7 +70,7 @@ func TestNoPersonalDataThatWasPlantedIsInABatchOrADeadLetter(t *testing.T) {
 				kept = append(kept, d.DeadLetter().Event)
 			}
 		}
-		kept = append(kept, d.Seal(1e15).Clone().AppendEncoded(nil))
+		kept = append(kept, d.Seal(1e15).AppendEncoded(nil))
 		for _, bytes := range kept {
 			for _, s := range append(secrets, "plain name") {
 				require.NotContains(t, string(bytes), s, "seed %d", seed)
