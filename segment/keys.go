@@ -91,6 +91,9 @@ func readPersons(dst []uint32, block []byte) error {
 
 // RowsOf returns the rows [from, to) of the persons [lo, hi).
 func (s *Section) RowsOf(lo, hi uint64, x *Scratch) (from, to int, err error) {
+	if lo >= MaxPersons { // such persons have no rows, and no key
+		return s.rows, s.rows, nil
+	}
 	hold := hi-lo <= fewPersons
 	if from, err = s.lowerBound(lo<<KeyTimeBits, hold, x); err != nil {
 		return 0, 0, err

@@ -25,9 +25,13 @@ func Day(micros int64) int32 {
 }
 
 // Key packs a person and the time of day. Sorting the keys of a day sorts by (person, time), and
-// the difference of two keys of a person is a duration.
+// the difference of two keys of a person is a duration. It panics if either does not fit: the key would name another person.
 func Key(person uint32, micros int64, day int32) uint64 {
-	return uint64(person)<<KeyTimeBits | uint64(micros-int64(day)*MicrosPerDay)
+	timeOfDay := uint64(micros - int64(day)*MicrosPerDay)
+	if person >= MaxPersons || timeOfDay >= MicrosPerDay {
+		panic("segment: a key has no room for the person, or the time is on another day")
+	}
+	return uint64(person)<<KeyTimeBits | timeOfDay
 }
 
 // KeyPerson returns the person of a key.

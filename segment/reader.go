@@ -133,7 +133,7 @@ func (r *Reader) regionIn(h *held, ref ref) ([]byte, error) {
 }
 
 func (r *Reader) readStrings(l *encoding.Lane) []string {
-	n := l.Count(1 << 24)
+	n := l.Count(maxNames)
 	if l.Err() != nil || n > len(l.Rest())*256 {
 		return nil
 	}

@@ -45,6 +45,20 @@ type Writer struct {
 	tally         tally
 
 	memory *memory // that the segment is written to; nil for files
+	shrink uint    // lets tests halve the limits so many times
+}
+
+// maxNames is the maximum number of event names, and of paths, in a segment.
+const maxNames = 1 << 24
+
+// fits reports whether a size is at most what its field holds and readers accept. Otherwise it fails the segment, which would
+// replace readable files.
+func (w *Writer) fits(what string, size int, limit int64) bool {
+	if limit >>= w.shrink; int64(size) > limit && w.err == nil {
+		w.err = fmt.Errorf("%d %s exceed the limit of %d in one file; lower --memory, or delete the events of the person who has most of them",
+			size, what, limit)
+	}
+	return w.err == nil
 }
 
 // NewWriter starts a segment with the rows of layout.
@@ -77,6 +91,7 @@ func (w *Writer) write(b []byte) {
 
 // region writes b as a region with its own checksum.
 func (w *Writer) region(b []byte) ref {
+	w.fits("bytes of a region", len(b), math.MaxInt32)
 	r := ref{off: w.off, len: uint32(len(b)), crc: checksum(b)}
 	w.write(b)
 	return r
@@ -100,6 +115,7 @@ func (w *Writer) endPage() uint32 {
 	w.page = binary.LittleEndian.AppendUint32(w.page, sum)
 	w.write(head)
 	w.write(w.page)
+	w.fits("bytes of a page", len(head)+len(w.page), math.MaxUint32)
 	size := uint32(len(head) + len(w.page))
 	w.page, w.sizes = w.page[:0], w.sizes[:0]
 	return size
@@ -210,16 +226,10 @@ func (w *Writer) Users(refs []uint32) { w.codes("", kindUser, refs, formCodes) }
 func (w *Writer) Anons(refs []uint32) { w.codes("", kindAnon, refs, formCodes) }
 
 // Sources writes the source of each row: 0 for none, otherwise 1 + index into dict.
-func (w *Writer) Sources(codes []uint32, dict *batch.Strings) { w.str("", kindSource, codes, dict) }
+func (w *Writer) Sources(codes []uint32, dict *batch.Strings) { w.Text("", kindSource, codes, dict) }
 
 // Shapes writes the shape of each row, like Sources.
-func (w *Writer) Shapes(codes []uint32, dict *batch.Strings) { w.str("", kindShape, codes, dict) }
-
-// Text writes a text column: 0 for no value, otherwise 1 + index into dict. It is stored with a
-// dictionary if that is smaller.
-func (w *Writer) Text(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
-	w.str(path, kind, codes, dict)
-}
+func (w *Writer) Shapes(codes []uint32, dict *batch.Strings) { w.Text("", kindShape, codes, dict) }
 
 // Bools writes a column of booleans: 0 for no value, 1 false, 2 true.
 func (w *Writer) Bools(path string, codes []uint32) { w.codes(path, batch.KindBool, codes, formCodes) }
@@ -249,7 +259,12 @@ func (w *Writer) codes(path string, kind batch.Kind, codes []uint32, form byte) 
 	}
 }
 
-func (w *Writer) str(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
+// Text writes a text column: 0 for no value, otherwise 1 + index into dict. It is stored with a
+// dictionary if that is smaller.
+func (w *Writer) Text(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
+	if !w.fits("bytes of distinct strings in "+path, len(dict.Bytes), math.MaxUint32) { // the offsets of dict have wrapped
+		return
+	}
 	present, distinct := 0, 0
 	remap := make([]uint32, dict.Len()+1) // given code to code in the file, by first use
 	for _, c := range codes {
@@ -265,7 +280,8 @@ func (w *Writer) str(path string, kind batch.Kind, codes []uint32, dict *batch.S
 	if present == 0 {
 		return
 	}
-	if distinct > 64 && distinct*2 > present && w.memory == nil {
+	isLarge := len(dict.Bytes) > encoding.MaxStringBytes>>w.shrink // for a dictionary
+	if (distinct > 64 && distinct*2 > present || isLarge) && w.memory == nil {
 		w.plain(path, kind, codes, dict)
 		return
 	}
@@ -335,6 +351,9 @@ func (w *Writer) plain(path string, kind batch.Kind, codes []uint32, dict *batch
 				has = append(has, 1)
 				lengths = append(lengths, uint32(n))
 				size += n
+			}
+			if !w.fits("bytes of strings in a block of "+path, size, encoding.MaxStringBytes) {
+				return
 			}
 			bytes = slices.Grow(bytes[:0], size) // megabytes of long strings would be copied many times
 			for _, c := range codes[from:to] {
@@ -441,6 +460,8 @@ type Meta struct {
 
 // Finish writes the directory and returns the file size.
 func (w *Writer) Finish(meta Meta) (int64, error) {
+	w.fits("rows", len(w.layout.Keys), math.MaxInt32)
+	w.fits("paths or sections", max(len(w.paths), len(w.sections)), maxNames)
 	footer := w.appendFooter(nil, meta)
 	r := w.region(footer)
 	w.write(appendTrailer(nil, r))

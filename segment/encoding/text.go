@@ -18,8 +18,8 @@ const (
 // minCompress is the minimum size for compression. Smaller strings do not save the frame header.
 const minCompress = 128
 
-// maxStrings is the maximum size of a string lane in bytes, before and after decompression.
-const maxStrings = 1 << 30
+// MaxStringBytes is the maximum size of a string lane in bytes, before and after decompression.
+const MaxStringBytes = 1 << 30
 
 // windowBytes is how far back the compressor looks. It holds twice as much, and the strings of a block are seldom longer.
 const windowBytes = 1 << 20
@@ -32,14 +32,14 @@ type Compressor struct {
 	packed []byte
 }
 
-// NewCompressor returns a Compressor that refuses to decompress more than maxStrings bytes.
+// NewCompressor returns a Compressor that refuses to decompress more than MaxStringBytes bytes.
 func NewCompressor() *Compressor {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedDefault),
 		zstd.WithEncoderCRC(false), zstd.WithWindowSize(windowBytes))
 	if err != nil {
 		panic(err) // the options are constant
 	}
-	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(maxStrings))
+	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(MaxStringBytes))
 	if err != nil {
 		panic(err)
 	}
@@ -97,7 +97,7 @@ func (c *Compressor) ReadStrings(l *Lane, n int) (offsets []uint32, bytes []byte
 // ReadBlob reads what AppendBlob appended.
 func (c *Compressor) ReadBlob(l *Lane) ([]byte, error) {
 	kind := l.Byte()
-	n := l.Count(maxStrings)
+	n := l.Count(MaxStringBytes)
 	stored := l.Bytes(n)
 	if l.err != nil {
 		return nil, l.err

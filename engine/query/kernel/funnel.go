@@ -99,7 +99,7 @@ type carried struct {
 }
 
 // list has the rows of one day that reached a step, with the start of their latest chain. Guards before the first
-// and after the last row belong to no person, so that loops need not check for the ends.
+// and after the last row are no keys of rows, so that loops need not check for the ends.
 type list struct {
 	key   []uint64
 	start []int64
@@ -323,7 +323,7 @@ func (f *Funnel) pass(k int, rows []uint64) int {
 		today := prevStart[at-1]
 		from := 0
 		if prevKey[at-1]>>segment.KeyTimeBits == person { // the starts of a person never decrease
-			best = today
+			best = max(best, today) // the guard, which has no start, looks like a key of the last person
 			from = at - 1
 		}
 		outKey[n], outStart[n] = row, best
