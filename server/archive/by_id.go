@@ -19,7 +19,8 @@ type known struct {
 	// file is the index of its file in the day, or inStore.
 	file int32
 	// name is the number of its eventName, see eventNames. place is its position among the store's events of the day with that name.
-	name, place uint32
+	name  uint32
+	place uint64
 }
 
 // inStore sorts after all files.
@@ -57,7 +58,7 @@ const defaultSortAtOnce = 1 << 18
 // fits into memory. Until all events are added, each partition has a small buffer, which is appended to a temporary file whenever it
 // is full. There an event is:
 //
-//	id, 16 bytes | sum u64 | file u32 | name u32 | place u32
+//	id, 16 bytes | sum u64 | file u32 | name u32 | place u64
 type eventsByID struct {
 	shop       *workshop
 	partitions []partition
@@ -66,7 +67,7 @@ type eventsByID struct {
 	path       string
 }
 
-const knownBytes = 36
+const knownBytes = 40
 
 type partition struct {
 	buffer []byte
@@ -86,7 +87,7 @@ func (s *eventsByID) add(k known) (err error) {
 	p.buffer = binary.LittleEndian.AppendUint64(p.buffer, k.sum)
 	p.buffer = binary.LittleEndian.AppendUint32(p.buffer, uint32(k.file))
 	p.buffer = binary.LittleEndian.AppendUint32(p.buffer, k.name)
-	p.buffer = binary.LittleEndian.AppendUint32(p.buffer, k.place)
+	p.buffer = binary.LittleEndian.AppendUint64(p.buffer, k.place)
 	if len(p.buffer) < s.blockBytes {
 		return nil
 	}
@@ -107,7 +108,7 @@ func (s knownEvents) appendEncoded(b []byte) knownEvents {
 	for b := range slices.Chunk(b, knownBytes) {
 		s = append(s, known{
 			id: [16]byte(b), sum: binary.LittleEndian.Uint64(b[16:]), file: int32(binary.LittleEndian.Uint32(b[24:])),
-			name: binary.LittleEndian.Uint32(b[28:]), place: binary.LittleEndian.Uint32(b[32:]),
+			name: binary.LittleEndian.Uint32(b[28:]), place: binary.LittleEndian.Uint64(b[32:]),
 		})
 	}
 	return s

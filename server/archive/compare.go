@@ -13,9 +13,6 @@ import (
 	"spoor/server/archive/parquet"
 )
 
-// MaxDayRows is the maximum number of events of a day that can be compared: 1 GiB of memory, and 18 GiB of disk.
-const MaxDayRows = 1 << 28
-
 // compared is a day's files compared with a view.
 type compared struct {
 	files   []comparedFile // as in the manifest
@@ -40,7 +37,7 @@ type eventNames struct {
 // namedEvents are the events of a day with one name.
 type namedEvents struct {
 	expires bool   // whether they are beyond the retention time
-	count   uint32 // in the view
+	count   uint64 // in the view
 	// files has the file of each event in the view, or inStore if it is in none. The order is that of Source.Rows.
 	files []int32
 }
@@ -76,13 +73,9 @@ type comparison struct {
 	mayErase bool
 }
 
-// compare reads the files of a day, and then the events of the view. It needs 4 bytes of memory and 72 bytes of disk for each event.
+// compare reads the files of a day, and then the events of the view. It needs 4 bytes of memory and 80 bytes of disk for each event.
 func (t *Archive) compare(ctx context.Context, view *engine.View, day int32) (*compared, error) {
 	have := &t.days[day].Day
-	if have.Rows > MaxDayRows {
-		return nil, fmt.Errorf("%s has %d events in the archive; at most %d can be compared", have.Date, have.Rows,
-			MaxDayRows)
-	}
 	rows, err := rowsOf(view, day)
 	if err != nil {
 		return nil, err

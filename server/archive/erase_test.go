@@ -264,3 +264,19 @@ func BenchmarkErasureInALargeDay(b *testing.B) {
 	}
 	b.ReportMetric(float64(peak-before)/(1<<20), "peak-MiB")
 }
+
+func TestADeletionReachesADayOfAnySize(t *testing.T) {
+	w := newWorld(t, directory(t))
+	w.at(0, 12)
+	w.visit("gone", 0)
+	w.visit("u1", 0)
+	w.round()
+	w.at(1, 12)
+	w.round()
+	w.tier.PretendRows(1<<32 + 1)
+	w.eraseUser("gone")
+	w.pass(time.Minute)
+	w.pass(48 * time.Hour)
+	w.checkEvents()
+	require.NotContains(t, w.everything(), `"userId":"gone"`)
+}

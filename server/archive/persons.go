@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"spoor/engine"
@@ -12,12 +13,8 @@ import (
 	"spoor/server/archive/parquet"
 )
 
-const (
-	// personsShare limits the time for the identity graph, which is always written as a whole, to one part in so many.
-	personsShare = 10
-	// maxPersonIDs is the maximum number of anonymousIds of a person in the file.
-	maxPersonIDs = 1 << 20
-)
+// personsShare limits the time for the identity graph, which is always written as a whole, to one part in so many.
+const personsShare = 10
 
 // writePersons writes the identity graph if it is time: to the file of persons, and to its Iceberg table.
 func (t *Archive) writePersons(ctx context.Context, u urgency) error {
@@ -92,7 +89,7 @@ func writeIdentity(out io.Writer, who *engine.Identity, keys *Keys) (rows int64,
 		if who.IsRetired(n) {
 			continue // it still has the devices that were unlinked
 		}
-		user, anons := who.IDs(n, maxPersonIDs)
+		user, anons := who.IDs(n, math.MaxInt)
 		traits := who.Traits(n)
 		if user == nil && len(traits) == 0 {
 			continue // its events contain everything
