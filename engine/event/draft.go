@@ -97,6 +97,9 @@ func (g *Draft) AnonymousID() []byte { return g.d.text(g.d.ev.anon) }
 // Source returns the source of the write key, or an empty string.
 func (g *Draft) Source() []byte { return g.d.sourceOfEvent() }
 
+// RemoveAnonymousID removes the anonymousId of an event that has a userId.
+func (g *Draft) RemoveAnonymousID() { g.d.ev.anon = span{} }
+
 // Origin returns where the event comes from.
 func (g *Draft) Origin() *Origin { return &g.d.origin }
 
@@ -120,7 +123,7 @@ func (g *Draft) TimeText() []byte {
 
 // SetTime replaces the timestamp, in UTC and truncated to milliseconds.
 func (g *Draft) SetTime(micros int64) {
-	micros = min(max(micros, batch.MinTime), batch.MaxTime)
+	micros = min(max(micros, batch.MinTime), batch.MaxTime-1)
 	micros -= ((micros % microsPerMilli) + microsPerMilli) % microsPerMilli
 	f := &g.d.ev
 	f.ts = timestamp{time: micros}
@@ -150,9 +153,6 @@ func (g *Draft) Text(i int) []byte {
 
 // Number returns value i of KindNumber.
 func (g *Draft) Number(i int) float64 { return math.Float64frombits(g.d.leaves[i].bits) }
-
-// Int returns value i of KindInt.
-func (g *Draft) Int(i int) int64 { return int64(g.d.leaves[i].bits) }
 
 // Leaf returns value i. Its text shares memory.
 func (g *Draft) Leaf(i int) Leaf {

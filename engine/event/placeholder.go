@@ -2,6 +2,7 @@ package event
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
 	"sync/atomic"
 )
@@ -23,8 +24,8 @@ type PlaceholderIDs struct {
 // maxPlaceholderBytes is the maximum length of a placeholder.
 const maxPlaceholderBytes = 64
 
-// NewPlaceholderIDs returns a set of ids. Case and surrounding white space don't matter, and ids that
-// consist only of white space are always included.
+// NewPlaceholderIDs returns a set of ids. Case and surrounding white space, brackets and quotes don't matter. Ids that
+// consist of nothing else, and variables of templates, are always included.
 func NewPlaceholderIDs(ids []string) *PlaceholderIDs {
 	p := &PlaceholderIDs{ids: map[string]bool{"": true}}
 	for _, id := range ids {
@@ -39,6 +40,19 @@ func (p *PlaceholderIDs) Contains(id []byte) bool {
 		return false
 	}
 	id = bytes.TrimSpace(id)
+	if len(id) == 0 || strings.IndexByte(wrappers+"$#%", id[0]) < 0 {
+		return p.lists(id)
+	}
+	return p.lists(id) || p.lists(bytes.Trim(id, wrappers)) || templateVariable.Match(id)
+}
+
+// wrappers are what programs print around a missing value, as in (null) and <nil>.
+const wrappers = `()<>[]{}"' `
+
+// templateVariable matches a variable that nothing has replaced. A single pair of braces is not enough: GUIDs have them.
+var templateVariable = regexp.MustCompile(`^(\{\{.*\}\}|[$#%]\{.*\}|%.+%|<%.*%>|\{%.*%\}|\[\[.*\]\])$`)
+
+func (p *PlaceholderIDs) lists(id []byte) bool {
 	if len(id) > maxPlaceholderBytes {
 		return false
 	}
