@@ -72,11 +72,11 @@ var registers = []register{
 	{
 		name: "consent",
 		write: func(key string, value int) []byte { // 1: granted, 2: refused
-			return engine.IdentifyEntry(person.IdentifyCall{UserID: []byte(key), Time: 1, Traits: []event.Leaf{{Path: "marketing", Kind: columns.KindBool, Bool: value == 1}}})
+			return engine.IdentifyEntry(person.IdentifyCall{UserID: []byte(key), Time: 1, Traits: []event.Leaf{{Path: person.ConsentTrait + ".marketing", Kind: columns.KindBool, Bool: value == 1}}})
 		},
 		answer: func(any) int { return done },
 		read: func(db *engine.DB, key string) (int, error) {
-			granted, known := db.Consent([]byte(key), nil, "marketing")
+			granted, known := db.Consent([]byte(key), nil).Person["marketing"]
 			switch {
 			case !known:
 				return 0, nil
@@ -94,7 +94,7 @@ var registers = []register{
 		},
 		answer: func(any) int { return done },
 		read: func(db *engine.DB, key string) (int, error) {
-			number, _, isKnown := db.PersonOf([]byte(key), nil)
+			number, _, isKnown := db.PersonOf(nil, []byte(key), nil)
 			if !isKnown {
 				return 0, nil
 			}

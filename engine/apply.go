@@ -41,7 +41,7 @@ import (
 // Entries 10 to 12 then meet their own effects. The identity graph gives the same persons when it sees the same ids again. The other
 // stores remember the last index that they have, and skip such entries. A new type of entry must do one or the other, and must not
 // let state that can be ahead decide about state that is not; see applyIf. Deletions cannot meet that rule, so the manifest is never
-// behind one; see erase.go.
+// behind one; see erase.go. The same holds for entries at the limit of persons; see person_limit.go.
 //
 // Readers see a batch completely or not at all. One goroutine applies. It adds the rows of a batch and advances the applied index
 // under db.mem, and View takes the memtables and that index under the same lock. A flush replaces a memtable by its segment under
@@ -65,6 +65,7 @@ import (
 //	entryAudited           | 20 | see audit.AppendEntry | entry |           adds records to the audit log, and applies the entry that they are about, if any; since version 5
 //	entryAssign            | 21 | see person.AppendIdentifyCall |          sets traits that persons do not have yet; since version 6
 //	entryIf                | 22 | uvarint version | entryPut or entryDelete |  applies that entry if its document has the version; since version 7
+//	entryGuarded           | 23 | uvarint n | n strings | entry |          applies events or identify calls under a person.Guard; since version 8
 //
 // A string is a uvarint length and its bytes.
 const (
@@ -84,6 +85,7 @@ const (
 	entryAudited           byte = 20
 	entryAssign            byte = 21
 	entryIf                byte = 22
+	entryGuarded           byte = 23
 )
 
 // Versions of log entries that this program supports. A new type of entry, or a changed meaning of
@@ -91,7 +93,7 @@ const (
 // so a new feature becomes available when the last node is upgraded.
 const (
 	MinEntryVersion = 1
-	MaxEntryVersion = 7
+	MaxEntryVersion = 8
 )
 
 // EntryVersion returns the version of an entry. Unknown entries have a higher version than all
@@ -134,6 +136,8 @@ func EntryVersion(entry []byte) uint32 {
 		return 6
 	case entryIf:
 		return 7
+	case entryGuarded:
+		return 8
 	}
 	return MaxEntryVersion + 1
 }
@@ -142,6 +146,31 @@ func EntryVersion(entry []byte) uint32 {
 // a newer program.
 var ErrEntry = errors.New("invalid log entry")
 
+// AppendGuard appends the beginning of a guarded entry. An EventsEntry, IdentifyEntry or AssignEntry must follow.
+func AppendGuard(dst []byte, g *person.Guard) []byte {
+	dst = binary.AppendUvarint(append(dst, entryGuarded), uint64(len(g.SharedAccounts)))
+	for _, id := range g.SharedAccounts {
+		dst = encoding.AppendPrefixed(dst, id)
+	}
+	return dst
+}
+
+// cutGuard returns an entry without its guard, and the guard, or nil. The rest is empty if the guard is invalid.
+func cutGuard(entry []byte) (rest []byte, g *person.Guard) {
+	if len(entry) == 0 || entry[0] != entryGuarded {
+		return entry, nil
+	}
+	r := encoding.NewLane(entry[1:])
+	g = &person.Guard{SharedAccounts: make([]string, r.Count(len(entry)))}
+	for i := range g.SharedAccounts {
+		g.SharedAccounts[i] = string(r.Prefixed())
+	}
+	if r.Err() != nil {
+		return nil, nil
+	}
+	return r.Rest(), g
+}
+
 // EventsEntry appends the log entry that stores a batch to dst.
 func EventsEntry(dst []byte, b *batch.Batch) []byte {
 	return b.AppendEncoded(append(dst, entryEvents))
@@ -149,6 +178,7 @@ func EventsEntry(dst []byte, b *batch.Batch) []byte {
 
 // EventsOf returns the batch of an entry created by EventsEntry.
 func EventsOf(entry []byte) (*batch.Batch, error) {
+	entry, _ = cutGuard(entry)
 	if len(entry) == 0 || entry[0] != entryEvents {
 		return nil, fmt.Errorf("%w: it contains no events", ErrEntry)
 	}
@@ -160,10 +190,16 @@ func EventsOf(entry []byte) (*batch.Batch, error) {
 }
 
 // ReceivedAt returns when the events of an entry created by EventsEntry were received, in microseconds.
-func ReceivedAt(entry []byte) int64 { return batch.EncodedReceivedAt(entry[1:]) }
+func ReceivedAt(entry []byte) int64 {
+	entry, _ = cutGuard(entry)
+	return batch.EncodedReceivedAt(entry[1:])
+}
 
 // SetReceivedAt changes it to another whole millisecond.
-func SetReceivedAt(entry []byte, micros int64) { batch.SetEncodedReceivedAt(entry[1:], micros) }
+func SetReceivedAt(entry []byte, micros int64) {
+	entry, _ = cutGuard(entry)
+	batch.SetEncodedReceivedAt(entry[1:], micros)
+}
 
 // PutEntry stores a document, for example a saved query or a setting. It replaces a document of the
 // same kind and name.
@@ -192,7 +228,14 @@ type EventsResult struct {
 	Refused []Refusal
 }
 
-// Refusal says why a valid event is not stored.
+func (r *EventsResult) refuse(b *batch.Batch, row int, why Refusal) {
+	if r.Refused == nil {
+		r.Refused = make([]Refusal, b.N)
+	}
+	r.Refused[row] = why
+}
+
+// Refusal says why a valid event or identify call is not stored.
 type Refusal uint8
 
 // Refusals.
@@ -202,6 +245,7 @@ const (
 	ExpiredEvent         // older than the retention time
 	TooOld               // older than the time for which eventIds are remembered
 	TooFarAhead          // so far in the future that its eventId would be forgotten earlier
+	PersonLimit          // needs a new person, and the store has no room for one
 )
 
 // Result is the result of a log entry. Which fields are set depends on the type of the entry. Entries
@@ -241,6 +285,7 @@ func (db *DB) Apply(index uint64, data []byte) Result {
 }
 
 func (db *DB) apply(index uint64, data []byte) (Result, error) {
+	data, guard := cutGuard(data)
 	if len(data) == 0 {
 		return Result{}, fmt.Errorf("%w: it is empty", ErrEntry)
 	}
@@ -248,19 +293,18 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 	switch kind {
 	case entryEvents:
 		db.awaitMemory()
-		b, err := batch.Decode(body)
+		b, err := EventsOf(data)
 		if err != nil {
-			return Result{}, fmt.Errorf("%w: %w", ErrEntry, err)
+			return Result{}, err
 		}
-		return db.applyEvents(index, b)
+		return db.addPersons(index, b.N, func() (Result, error) { return db.applyEvents(index, guard, b) })
 	case entryIdentify:
 		r := encoding.NewLane(body)
 		user, anon := r.Prefixed(), r.Prefixed()
 		if len(user) == 0 || len(anon) == 0 {
 			return Result{}, fmt.Errorf("%w: an identify entry needs both ids", ErrEntry)
 		}
-		calls := []person.IdentifyCall{{UserID: user, AnonymousID: anon}}
-		return Result{Identify: db.applyIdentify(index, calls)}, nil
+		return db.apply(index, IdentifyEntry(person.IdentifyCall{UserID: user, AnonymousID: anon}))
 	case entryIdentifies, entryAssign:
 		calls, err := person.ReadIdentifyCalls(body)
 		if err != nil {
@@ -271,11 +315,11 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 				calls[i].Time = person.AssignmentTime(index, i)
 			}
 		}
-		result := db.applyIdentify(index, calls)
+		result, err := db.addPersons(index, len(calls), func() (Result, error) { return db.applyIdentify(index, guard, calls), nil })
 		if db.state().traits.Waiting() >= maxWaitingTraits {
 			db.checkpointSoon()
 		}
-		return Result{Identify: result}, nil
+		return result, err
 	case entryPut, entryDelete:
 		kindName, name, value, err := readDocument(body)
 		if err != nil {
@@ -345,10 +389,12 @@ func (db *DB) applyIf(index uint64, body []byte) (Result, error) {
 }
 
 // applyEvents stores the rows of b that are not duplicates.
-func (db *DB) applyEvents(index uint64, b *batch.Batch) (Result, error) {
+func (db *DB) applyEvents(index uint64, guard *person.Guard, b *batch.Batch) (Result, error) {
 	p := &part{b: b, person: make([]uint32, b.N), user: make([]uint32, b.N), anon: make([]uint32, b.N)}
-	res := &EventsResult{Refused: db.refusals(b, index)}
+	res := &EventsResult{}
+	db.refuse(res, b, index)
 	refused := func(i int) bool { return res.Refused != nil && res.Refused[i] != NotRefused }
+	hasRoom := db.hasRoom(b.N)
 	hashes := make([]uint64, b.N)
 	maybe := make([]bool, b.N)
 	for i := range hashes {
@@ -407,11 +453,16 @@ func (db *DB) applyEvents(index uint64, b *batch.Batch) (Result, error) {
 			leaveOut(i)
 			continue
 		}
+		if !hasRoom && !db.admit(guard, b, i) {
+			res.refuse(b, i, PersonLimit)
+			leaveOut(i)
+			continue
+		}
 		m.ids.Insert(h, first+uint32(i))
 		p.rows++
 	}
 	res.Accepted = p.rows
-	db.resolve(p)
+	db.resolve(guard, p)
 	if p.rows > 0 {
 		m.add(p, index)
 		latest := db.progress.maxTime.Load()
@@ -428,7 +479,7 @@ func (db *DB) applyEvents(index uint64, b *batch.Batch) (Result, error) {
 		m.forget(first)
 	}
 	m.last = index
-	if m.rows >= db.opts.FlushRows || m.bytes >= db.opts.MemoryBytes/8 {
+	if m.rows >= db.opts.FlushRows || m.bytes >= min(db.opts.MemoryBytes/8, maxMemtableBytes) {
 		db.rotate()
 	}
 	db.progress.applied.Store(index) // under the lock, because a view records the index of what it shows
@@ -493,7 +544,7 @@ func (db *DB) storedBefore(v *version, hash uint64, b *batch.Batch, row int, ind
 }
 
 // resolve assigns persons to the rows that are kept.
-func (db *DB) resolve(p *part) {
+func (db *DB) resolve(guard *person.Guard, p *part) {
 	b := p.b
 	x := db.state().identity
 	x.Lock()
@@ -510,9 +561,8 @@ func (db *DB) resolve(p *part) {
 		}
 		u, a := b.Users.Row[i], b.Anons.Row[i]
 		if u != lastUser || a != lastAnon {
-			userString, _ := b.Users.At(i)
-			anonString, _ := b.Anons.At(i)
-			person, user, anon = x.Observe(userString, anonString)
+			userID, anonID := idsOf(b, i)
+			person, user, anon = x.Observe(guard, userID, anonID)
 			lastUser, lastAnon = u, a
 		}
 		p.person[i] = person
@@ -523,6 +573,13 @@ func (db *DB) resolve(p *part) {
 			p.anon[i] = anon + 1
 		}
 	}
+}
+
+// idsOf returns the ids of a row. One may be nil.
+func idsOf(b *batch.Batch, row int) (userID, anonymousID []byte) {
+	userID, _ = b.Users.At(row)
+	anonymousID, _ = b.Anons.At(row)
+	return userID, anonymousID
 }
 
 // prefetchPersons prepares the lookups for the next rows of a batch.
@@ -571,13 +628,20 @@ func (db *DB) checkpointSoon() {
 
 // rotate closes the active memtable and lets the background flush it. The caller holds db.mem.
 func (db *DB) rotate() {
+	if db.closeActive() {
+		db.wake()
+	}
+}
+
+// closeActive closes the active memtable, unless it is empty. The caller holds db.mem.
+func (db *DB) closeActive() (closed bool) {
 	if db.mem.active.rows == 0 {
-		return
+		return false
 	}
 	db.mem.flushing = append(db.mem.flushing, db.mem.active)
 	db.mem.closed += db.mem.active.bytes
 	db.mem.active = newMemtable()
-	db.wake()
+	return true
 }
 
 func (db *DB) wake() {
@@ -590,6 +654,10 @@ func (db *DB) wake() {
 // EntryStrings calls f with every decoded string of a log entry, including numbers in their written
 // form.
 func EntryStrings(data []byte, f func(where string, str []byte)) error {
+	data, guard := cutGuard(data)
+	if guard != nil {
+		f("shared accounts", AppendGuard(nil, guard))
+	}
 	if len(data) > 0 && (data[0] == entryIdentifies || data[0] == entryAssign) {
 		calls, err := person.ReadIdentifyCalls(data[1:])
 		if err != nil {
@@ -605,9 +673,9 @@ func EntryStrings(data []byte, f func(where string, str []byte)) error {
 		f("entry", data) // other entries store strings unencoded
 		return nil
 	}
-	b, err := batch.Decode(data[1:])
+	b, err := EventsOf(data)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrEntry, err)
+		return err
 	}
 	for i := range b.N {
 		f("eventId", b.IDString(nil, i))

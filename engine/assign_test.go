@@ -28,7 +28,7 @@ func idOf(id string) []byte {
 }
 
 func assigned(db *DB, userID, anonymousID string) string {
-	number, _, _ := db.PersonOf(idOf(userID), idOf(anonymousID))
+	number, _, _ := db.PersonOf(nil, idOf(userID), idOf(anonymousID))
 	traits := db.TraitsAt(number, []string{person.AssignmentPrefix + "price"})
 	if len(traits) == 0 {
 		return ""

@@ -17,7 +17,7 @@ func BenchmarkWhatChangesInPlace(b *testing.B) {
 	x.Lock()
 	t.At(1)
 	for i := range persons {
-		p, _, _ := x.Observe(fmt.Appendf(nil, "user-%d", i), nil)
+		p, _, _ := x.Observe(nil, fmt.Appendf(nil, "user-%d", i), nil)
 		t.Set(p, 1, i, []event.Leaf{{Path: "plan", Kind: batch.KindString, Text: []byte("pro")}})
 	}
 	x.Unlock()

@@ -9,6 +9,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -77,6 +78,8 @@ type Options struct {
 	// Random is the source of the secret of a new store, see idKey. Default: the system's. It does
 	// not affect results.
 	Random io.Reader
+	// MaxPersons lets tests lower the limit of segment.MaxPersons. Replicas must agree on it.
+	MaxPersons int
 
 	firstFilterKeys int // of the dedupe filters; 0 means the default
 	smallFileRows   int // rows below which days share a file; 0 means the default
@@ -92,21 +95,12 @@ func (o *Options) setDefaults() {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	if o.MemoryBytes == 0 {
-		o.MemoryBytes = 256 << 20
-	}
-	if o.FlushRows == 0 {
-		o.FlushRows = 256 << 10
-	}
-	if o.FlushAge == 0 {
-		o.FlushAge = 10 * time.Minute
-	}
-	if o.CompactAfterIdle == 0 {
-		o.CompactAfterIdle = 20 * time.Second
-	}
-	if o.EraseWithin == 0 {
-		o.EraseWithin = 24 * time.Hour
-	}
+	o.MemoryBytes = cmp.Or(o.MemoryBytes, 256<<20)
+	o.FlushRows = cmp.Or(o.FlushRows, 256<<10)
+	o.FlushAge = cmp.Or(o.FlushAge, 10*time.Minute)
+	o.CompactAfterIdle = cmp.Or(o.CompactAfterIdle, 20*time.Second)
+	o.EraseWithin = cmp.Or(o.EraseWithin, 24*time.Hour)
+	o.MaxPersons = cmp.Or(o.MaxPersons, segment.MaxPersons)
 	if o.Random == nil {
 		o.Random = rand.Reader
 	}
@@ -160,7 +154,7 @@ type progress struct {
 	applied      atomic.Uint64
 	durable      atomic.Uint64 // everything up to it is in files
 	through      uint64        // files other than segments may have been ahead up to here when they were read
-	lastErasure  uint64        // the last deletion; guarded by DB.erasures and DB.mem
+	lastErasure  uint64        // the last deletion, or entry at the limit of persons; guarded by DB.erasures and DB.mem
 	lastReceived atomic.Int64
 	maxTime      atomic.Int64 // latest event time
 	accepted     atomic.Int64 // events accepted since the store was opened
@@ -371,7 +365,7 @@ func (l *state) load(fsys vfs.FS, dir string, m *manifest) (err error) {
 	if l.traits, err = loadTraits(fsys, dir, m, len(l.identity.Canon())); err != nil {
 		return err
 	}
-	l.identity.OnMerge(l.traits.Join)
+	l.identity.OnMerge(l.traits.Merge)
 	if l.deadLetters, err = loadDeadLetters(fsys, dir, m); err != nil {
 		return err
 	}

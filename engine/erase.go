@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -99,6 +100,9 @@ func (db *DB) applyErase(index uint64, body []byte) (Result, error) {
 	rec := erasure.NewRecord(r, index, false, 0, nil)
 	var before *View // of rows to be stored again
 	if r.Kind == erasure.Unlink {
+		if err := db.CheckUnlink(r); err != nil {
+			return Result{Err: err}, nil
+		}
 		if before, err = db.View(); err != nil {
 			return Result{}, err
 		}
@@ -168,11 +172,7 @@ var modes = map[erasure.Kind]person.ErasureMode{
 // ones are newer. rule means a deletion that is not about persons or days. The caller holds
 // DB.erasures and DB.mem.
 func (db *DB) closeBefore(index uint64, rule bool) {
-	if db.mem.active.rows > 0 {
-		db.mem.flushing = append(db.mem.flushing, db.mem.active)
-		db.mem.closed += db.mem.active.bytes
-		db.mem.active = newMemtable()
-	}
+	db.closeActive()
 	if n := len(db.mem.flushing); n > 0 && rule {
 		db.mem.flushing[n-1].apart = true
 	}
@@ -341,8 +341,10 @@ func hideErased(set *erasure.Set, r *segment.Reader, f erasure.File, since uint6
 	}
 }
 
-// SharedUsers returns userIds that link an implausible number of devices.
-func (db *DB) SharedUsers() []person.SharedUser { return db.state().identity.SharedUsers() }
+// SharedUsers returns the userIds that a guard stops from linking more devices.
+func (db *DB) SharedUsers(g *person.Guard) []person.SharedUser {
+	return db.state().identity.SharedUsers(g)
+}
 
 // Erasures returns the deletion requests, oldest first.
 func (db *DB) Erasures() ([]erasure.Record, error) { return db.state().erasureRecords() }
@@ -356,12 +358,7 @@ func (l *state) erasureRecords() ([]erasure.Record, error) {
 		}
 		out = append(out, r)
 	}
-	slices.SortFunc(out, func(a, b erasure.Record) int {
-		if a.Index < b.Index {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(out, func(a, b erasure.Record) int { return cmp.Compare(a.Index, b.Index) })
 	return out, nil
 }
 

@@ -1,9 +1,12 @@
 package engine
 
 import (
+	"slices"
+
 	"spoor/index"
 	"spoor/segment"
 	"spoor/segment/batch"
+	"spoor/segment/encoding"
 )
 
 // memtable holds events that are in the log but not in a segment file: batches with the results of
@@ -23,6 +26,10 @@ type memtable struct {
 	// later ones, see writeTables.
 	apart bool
 }
+
+// maxMemtableBytes is the size at which a memtable is closed, however much memory there is. So its rows fit into 32 bits, and its
+// strings into a segment.
+const maxMemtableBytes = encoding.MaxStringBytes / 2
 
 // part is a batch in the memtable.
 type part struct {
@@ -89,16 +96,8 @@ func idString(b *batch.Batch, row int) []byte {
 
 // locate returns the part and row of a number from ids.
 func (m *memtable) locate(loc uint32) (p, row int) {
-	lo, hi := 0, len(m.starts)
-	for hi-lo > 1 {
-		mid := int(uint(lo+hi) / 2)
-		if m.starts[mid] <= loc {
-			lo = mid
-		} else {
-			hi = mid
-		}
-	}
-	return lo, int(loc - m.starts[lo])
+	next, _ := slices.BinarySearch(m.starts, loc+1)
+	return next - 1, int(loc - m.starts[next-1])
 }
 
 // begin registers a part before its ids are inserted and returns the number of its first row.
@@ -134,23 +133,17 @@ func batchBytes(b *batch.Batch) int64 {
 	return n
 }
 
-// refusals returns why rows of a batch may not be stored, or nil if all may.
-func (db *DB) refusals(b *batch.Batch, index uint64) (out []Refusal) {
-	refuse := func(row int, why Refusal) {
-		if out == nil {
-			out = make([]Refusal, b.N)
-		}
-		out[row] = why
-	}
+// refuse marks the rows of a batch that deletions and the retention keep out.
+func (db *DB) refuse(res *EventsResult, b *batch.Batch, index uint64) {
 	if set := db.state().erasures.Load(); set != nil && set.Cutoffs != nil {
 		for i := range b.N {
 			switch day := segment.Day(b.Times[i]); {
 			case db.expired(b, i, index):
-				refuse(i, ExpiredEvent)
+				res.refuse(b, i, ExpiredEvent)
 			case set.Cutoffs.TooOld(day):
-				refuse(i, TooOld)
+				res.refuse(b, i, TooOld)
 			case set.Cutoffs.TooFarAhead(day, segment.Day(b.ReceivedAt)):
-				refuse(i, TooFarAhead)
+				res.refuse(b, i, TooFarAhead)
 			}
 		}
 	}
@@ -158,24 +151,21 @@ func (db *DB) refusals(b *batch.Batch, index uint64) (out []Refusal) {
 	x.RLock()
 	defer x.RUnlock()
 	if !x.RefusesAny() {
-		return out
+		return
 	}
 	lastUser := ^uint32(0)
 	lastAnon := ^uint32(0)
 	refused := false
 	for i := range b.N {
 		if u, a := b.Users.Row[i], b.Anons.Row[i]; u != lastUser || a != lastAnon {
-			user, _ := b.Users.At(i)
-			anon, _ := b.Anons.At(i)
 			lastUser = u
 			lastAnon = a
-			refused = x.Refused(user, anon)
+			refused = x.Refused(idsOf(b, i))
 		}
 		if refused {
-			refuse(i, ErasedPerson)
+			res.refuse(b, i, ErasedPerson)
 		}
 	}
-	return out
 }
 
 // expired reports whether a row of a batch is beyond the retention time. last is the log index of the

@@ -55,14 +55,11 @@ func (p *Persons) Persons() int {
 	return len(p.x.Canon())
 }
 
-// inMemoryOf is inMemory for rows of one person, who keep the ordinals with which they were written.
-func inMemoryOf(parts []*part, x *person.Graph) (*segment.Reader, error) {
+// buildInMemory returns the rows of some sources as a complete segment, or nil if there are none.
+func buildInMemory(inputs []rowSource, x *person.Graph, view *person.GraphSnapshot) (*segment.Reader, error) {
 	var b bytes.Buffer
-	inputs := make([]rowSource, len(parts))
-	for i, p := range parts {
-		inputs[i] = newPartSource(p)
-	}
-	if _, err := buildSegment(&b, inputs, x, &person.GraphSnapshot{}, segment.Meta{}); err != nil {
+	built, err := buildSegment(&b, inputs, x, view, segment.Meta{})
+	if err != nil || built.rows == 0 {
 		return nil, err
 	}
 	return segment.Open(bytes.NewReader(b.Bytes()), int64(b.Len()), inMemoryName, nil)
@@ -97,7 +94,7 @@ func (db *DB) PersonView(ordinals []uint32, read func(table uint64) (batches int
 	for _, t := range tables {
 		in := PersonMemory{Table: t.first, Batches: t.batches}
 		if own := t.of(ordinals); len(own) > 0 {
-			rows, err := inMemoryOf(own, l.identity)
+			rows, err := buildInMemory(own, l.identity, &person.GraphSnapshot{}) // rows keep the ordinals with which they were written
 			if err != nil {
 				v.Release()
 				return nil, fmt.Errorf("read memtable: %w", err)
@@ -128,16 +125,16 @@ func (m *memtable) partsAfter(n int) tableParts {
 }
 
 // of returns the rows of a person.
-func (t *tableParts) of(ordinals []uint32) (own []*part) {
+func (t *tableParts) of(ordinals []uint32) (own []rowSource) {
 	var rows []uint32
 	for _, p := range t.parts {
 		if p.segment != nil {
-			own = append(own, p) // rare; queries leave out other people
+			own = append(own, newPartSource(p)) // rare; queries leave out other people
 			continue
 		}
 		rows = p.rowsOf(ordinals, rows[:0])
 		if len(rows) > 0 {
-			own = append(own, p.pick(rows))
+			own = append(own, newPartSource(p.pick(rows)))
 		}
 	}
 	return own

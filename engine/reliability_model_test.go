@@ -152,7 +152,7 @@ func (m *naive) apply(e *logEntry) any {
 		return m.expire(e.expire)
 	case e.user != "" || e.anon != "":
 		if m.refuses(e.user, e.anon) {
-			return []IdentifyResult{{Refused: true}}
+			return []IdentifyResult{{Refused: ErasedPerson}}
 		}
 		m.know(e.user, e.anon)
 		if e.anon != "" {

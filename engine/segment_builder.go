@@ -185,6 +185,10 @@ func newSegmentBuilder(inputs []rowSource, x *person.Graph, view *person.GraphSn
 			return nil, err
 		}
 	}
+	if len(rows.Person) > 0 && slices.Max(rows.Person) >= segment.MaxPersons {
+		return nil, fmt.Errorf("person %d is beyond the limit of %d, which an earlier version has exceeded; rebuild the project from its archive",
+			slices.Max(rows.Person), segment.MaxPersons)
+	}
 	rows.layout = segment.NewLayout(rows.Rows)
 	a := &segmentBuilder{inputs: inputs, x: x, layout: rows.layout, n: len(rows.Time), holders: map[columnKey][]rowSource{}}
 	for _, in := range inputs {

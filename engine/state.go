@@ -11,7 +11,6 @@ import (
 	"spoor/engine/person"
 	"spoor/internal/frame"
 	"spoor/internal/vfs"
-	"spoor/segment/batch"
 	"spoor/segment/encoding"
 )
 
@@ -200,12 +199,12 @@ func AssignEntry(calls ...person.IdentifyCall) []byte {
 
 // IdentifyResult is the result of applying an identify call.
 type IdentifyResult struct {
-	// Linked is false if the anonymousId belongs to another user: the first link is final.
+	// Linked is false if the anonymousId belongs to another user, or the user gets no more devices.
 	Linked bool
 	// LeftOut names the traits that exceed a limit.
 	LeftOut []string
-	// Refused means that the ids belong to a deleted person. Nothing was changed.
-	Refused bool
+	// Refused says why nothing was changed: ErasedPerson or PersonLimit.
+	Refused Refusal
 }
 
 // maxWaitingTraits is the size of unsaved traits that triggers a checkpoint. Otherwise it comes
@@ -213,7 +212,8 @@ type IdentifyResult struct {
 const maxWaitingTraits = 32 << 20
 
 // applyIdentify links ids and sets traits.
-func (db *DB) applyIdentify(index uint64, calls []person.IdentifyCall) []IdentifyResult {
+func (db *DB) applyIdentify(index uint64, guard *person.Guard, calls []person.IdentifyCall) Result {
+	hasRoom := db.hasRoom(len(calls))
 	x := db.state().identity
 	x.Lock()
 	defer x.Unlock()
@@ -222,19 +222,21 @@ func (db *DB) applyIdentify(index uint64, calls []person.IdentifyCall) []Identif
 	for i := range calls {
 		c := &calls[i]
 		if x.Refused(c.UserID, c.AnonymousID) {
-			out[i].Refused = true
+			out[i].Refused = ErasedPerson
 			continue
 		}
-		if c.UserID != nil && c.AnonymousID != nil {
-			x.Relink(c.UserID, c.AnonymousID)
+		if !hasRoom && !x.Admits(guard, db.opts.MaxPersons, c.UserID, c.AnonymousID) {
+			out[i].Refused = PersonLimit
+			continue
 		}
-		person, user, anon := x.Observe(c.UserID, c.AnonymousID)
+		x.Relink(c.UserID, c.AnonymousID)
+		person, user, anon := x.Observe(guard, c.UserID, c.AnonymousID)
 		out[i].Linked = c.UserID == nil || c.AnonymousID == nil || x.Linked(anon, user)
 		if fresh && len(c.Traits) > 0 {
 			out[i].LeftOut = db.state().traits.Set(person, c.Time, i, c.Traits)
 		}
 	}
-	return out
+	return Result{Identify: out}
 }
 
 // RefuseEntry is the log entry that rejects the deleted ids of another store.
@@ -333,30 +335,47 @@ func loadDeadLetters(fsys vfs.FS, dir string, m *manifest) (*deadletter.Store, e
 	return deadletter.Load(fsys, dir, m.DeadLetters)
 }
 
-// Consent returns a person's consent for a purpose. known is false if there is none. It resolves
-// the person like Apply.
-func (db *DB) Consent(userID, anonymousID []byte, path string) (granted, known bool) {
-	now := db.state()
-	person, ok := now.identity.Next(userID, anonymousID)
-	if !ok {
-		return false, false
-	}
-	l, known := now.traits.Value(person, path)
-	return l.Bool, known && l.Kind == batch.KindBool
+// Consent is the stored consent that applies to an event, by purpose.
+type Consent struct {
+	// Person is that of the person to whom the event belongs.
+	Person map[string]bool
+	// Links is set if the event would link its device to its user. Then Device is the consent of the device.
+	Links  bool
+	Device map[string]bool
 }
+
+// Consent returns the consent for an event with these ids, of which one may be empty.
+func (db *DB) Consent(userID, anonymousID []byte) (c Consent) {
+	now := db.state()
+	now.identity.RLock()
+	defer now.identity.RUnlock()
+	if number, ok := now.identity.Next(nil, userID, anonymousID); ok {
+		c.Person = now.traits.Consent(number)
+	}
+	if c.Links = len(userID) > 0 && len(anonymousID) > 0 && now.identity.Unclaimed(anonymousID); !c.Links {
+		return c
+	}
+	if number, ok := now.identity.Next(nil, nil, anonymousID); ok {
+		c.Device = now.traits.Consent(number)
+	}
+	return c
+}
+
+// ConsentOf returns the consent of a person by purpose.
+func (db *DB) ConsentOf(number uint32) map[string]bool { return db.state().traits.Consent(number) }
 
 // KnowsID reports whether an id is known as a userId, and whether as an anonymousId.
 func (db *DB) KnowsID(id []byte) (asUser, asAnonymous bool) { return db.state().identity.Knows(id) }
 
 // PersonOf returns the person to whom an event with these ids would belong, one of which may be empty, and the first id of
 // that person: the first anonymousId, or else the userId. ok is false for a new person.
-func (db *DB) PersonOf(userID, anonymousID []byte) (number uint32, firstID []byte, ok bool) {
+func (db *DB) PersonOf(g *person.Guard, userID, anonymousID []byte) (number uint32, firstID []byte, ok bool) {
 	x := db.state().identity
-	if number, ok = x.Next(userID, anonymousID); !ok {
-		return 0, nil, false
-	}
 	x.RLock()
 	defer x.RUnlock()
+	if number, ok = x.Next(g, userID, anonymousID); !ok {
+		return 0, nil, false
+	}
 	firstID, anonymousIDs := x.IDs(number, 1)
 	if len(anonymousIDs) > 0 {
 		firstID = anonymousIDs[0]

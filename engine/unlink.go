@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -58,12 +57,7 @@ func (db *DB) regrouped(before *View, unlinked *person.Unlinked) (*segment.Reade
 		source.regroup = g
 		sources = append(sources, source)
 	}
-	var b bytes.Buffer
-	built, err := buildSegment(&b, sources, g.x, g.x.Snapshot(), segment.Meta{})
-	if err != nil || built.rows == 0 {
-		return nil, err
-	}
-	return segment.Open(bytes.NewReader(b.Bytes()), int64(b.Len()), inMemoryName, nil)
+	return buildInMemory(sources, g.x, g.x.Snapshot())
 }
 
 // regrouping gives the rows of an unlinked user their new persons.

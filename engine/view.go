@@ -181,9 +181,6 @@ func (i *Identity) AnonymousID(person, ref uint32) []byte {
 
 // BelongsTo returns the key of the person of a row if its ids do not tell it, else nil. See person.Graph.BelongsTo.
 func (i *Identity) BelongsTo(person, userRef, anonRef uint32) []byte {
-	if i.v.Erasures == 0 {
-		return nil
-	}
 	i.x.RLock()
 	defer i.x.RUnlock()
 	return i.x.BelongsTo(person, userRef, anonRef)

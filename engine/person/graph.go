@@ -8,7 +8,7 @@
 // existing rows, and compaction makes them permanent. The first link of an anonymousId is final,
 // and two users are never merged.
 //
-// Deleted persons leave their ordinal behind, see erase.go.
+// Deleted persons leave their ordinal behind, see graph_erase.go.
 package person
 
 import (
@@ -44,11 +44,12 @@ type Graph struct {
 	erased
 	crowded   map[uint32]struct{} // persons with more than MaxPlausibleDevices
 	moved     *roaring.Bitmap     // persons in gone whose rows were stored again, see Unlink
-	separated map[separated]struct{}
+	separated map[pair]struct{}
+	borrowed  map[pair]struct{} // devices that a user used without a link before it was crowded, see Guard
 
-	onMerge func(from, to uint32) // called for every merge, under the lock; may be nil
+	onMerge func(from, to uint32, g *Guard) // called for every merge, under the lock; may be nil
 
-	pending []byte // operations since the last checkpoint, see ops.go
+	pending []byte // operations since the last checkpoint, see graph_file.go
 	view    *GraphSnapshot
 	pasts   []*Past
 }
@@ -64,17 +65,16 @@ func NewGraph(secret []byte) *Graph {
 	return &Graph{
 		users: index.NewDirectory(), anons: index.NewDirectory(), merged: roaring.New(),
 		erased:  newErased(secret),
-		crowded: map[uint32]struct{}{}, moved: roaring.New(), separated: map[separated]struct{}{},
+		crowded: map[uint32]struct{}{}, moved: roaring.New(), separated: map[pair]struct{}{}, borrowed: map[pair]struct{}{},
 	}
 }
 
 // OnMerge sets a function that is called for every merge, under the lock.
-func (x *Graph) OnMerge(f func(from, to uint32)) { x.onMerge = f }
+func (x *Graph) OnMerge(f func(from, to uint32, g *Guard)) { x.onMerge = f }
 
 // Observe resolves the ids of an event, of which one may be nil. It returns the person and the
-// ordinals of the ids. The caller holds the lock.
-func (x *Graph) Observe(userID, anonID []byte) (person, user, anon uint32) {
-	before := len(x.pending)
+// ordinals of the ids. g is the guard of the log entry, or nil. The caller holds the lock.
+func (x *Graph) Observe(g *Guard, userID, anonID []byte) (person, user, anon uint32) {
 	changed := false
 	if anonID != nil {
 		var added bool
@@ -88,14 +88,14 @@ func (x *Graph) Observe(userID, anonID []byte) (person, user, anon uint32) {
 	if userID != nil {
 		user, added = x.users.GetOrAdd(userID)
 	}
-	if userID == nil || anonID != nil && !added && x.isSeparated(user, everyDevice) {
+	if userID == nil || anonID != nil && !added && x.leavesToDevice(g, user, anon) {
 		if x.anonPerson[anon] == noPerson {
 			x.anonPerson[anon] = x.newPerson(0)
 			x.join(x.anonPerson[anon], anon)
 		}
 		person = x.canon[x.anonPerson[anon]]
 		if changed {
-			x.appendOp(userID, anonID)
+			x.pending = appendIDs(x.pending, nil, anonID) // so that the file needs no guard
 		}
 		return person, user, anon
 	}
@@ -113,15 +113,14 @@ func (x *Graph) Observe(userID, anonID []byte) (person, user, anon uint32) {
 	}
 	person = x.canon[x.userPerson[user]]
 	if anonID != nil && x.anonUser[anon] == 0 && !x.isSeparated(user, anon) {
-		x.link(anon, user, person)
+		x.link(g, anon, user, person)
 		changed = true
 	}
-	if anonID != nil && x.anonPerson[anon] == noPerson { // linked to another user before its first event
-		x.anonPerson[anon] = person
-	}
 	if changed {
-		x.pending = x.pending[:before]
-		x.appendOp(userID, anonID)
+		x.pending = appendIDs(x.pending, userID, anonID)
+	}
+	if g != nil && anonID != nil && !x.Linked(anon, user) {
+		x.borrow(pair{user, anon})
 	}
 	return person, user, anon
 }
@@ -133,6 +132,7 @@ func (x *Graph) Prefetch(userIDs, anonIDs [][]byte) {
 	x.anons.Prefetch(anonIDs)
 }
 
+// noPerson is the person of a new anonymousId until Observe returns. That of a linked one is always its user's.
 const noPerson = ^uint32(0)
 
 func (x *Graph) newPerson(user uint32) uint32 {
@@ -145,7 +145,7 @@ func (x *Graph) newPerson(user uint32) uint32 {
 }
 
 // link links an anonymousId to a user with the given person.
-func (x *Graph) link(anon, user, person uint32) {
+func (x *Graph) link(g *Guard, anon, user, person uint32) {
 	x.anonUser[anon] = user + 1
 	old := x.anonPerson[anon]
 	if old == noPerson {
@@ -154,14 +154,14 @@ func (x *Graph) link(anon, user, person uint32) {
 		return
 	}
 	if old = x.canon[old]; old != person {
-		x.merge(old, person)
+		x.merge(g, old, person)
 	}
 }
 
 // merge merges the events of person from into person to. from consists of one unlinked anonymousId,
 // so nothing was merged into it. to has a user, so it will never be merged. Therefore one step
 // leads from any person to the current one.
-func (x *Graph) merge(from, to uint32) {
+func (x *Graph) merge(g *Guard, from, to uint32) {
 	if x.personUser[from] != 0 || x.canon[to] != to {
 		panic(fmt.Sprintf("person: cannot merge person %d with user %d into %d, which is %d", from, x.personUser[from],
 			to, x.canon[to]))
@@ -173,7 +173,7 @@ func (x *Graph) merge(from, to uint32) {
 	}
 	x.merges++
 	if x.onMerge != nil {
-		x.onMerge(from, to)
+		x.onMerge(from, to, g)
 	}
 }
 
@@ -201,13 +201,6 @@ func (x *Graph) Linked(anon, user uint32) bool { return x.anonUser[anon] == user
 // Canon returns the current person of each person as written. The caller holds the lock while it
 // uses the result.
 func (x *Graph) Canon() []uint32 { return x.canon }
-
-// Merges returns the number of merges.
-func (x *Graph) Merges() uint64 {
-	x.RLock()
-	defer x.RUnlock()
-	return x.merges
-}
 
 // Name returns the person's userId or, if there is none, its first anonymousId. The caller holds
 // the lock.
@@ -259,25 +252,17 @@ func (x *Graph) FindName(name string) (person uint32, ok bool) {
 		return person, true
 	}
 	id, isAnonymous := strings.CutSuffix(name, anonymousSuffix)
-	anon, known := x.anons.Get([]byte(id))
-	if !isAnonymous || !known || x.anonUser[anon] != 0 || x.anonPerson[anon] == noPerson {
+	if !isAnonymous || !x.Unclaimed([]byte(id)) {
 		return 0, false
 	}
-	return x.canon[x.anonPerson[anon]], true
+	return x.Next(nil, nil, []byte(id))
 }
 
 func (x *Graph) find(id []byte) (person uint32, ok bool) {
-	if u, ok := x.users.Get(id); ok {
-		return x.canon[x.userPerson[u]], true
+	if person, ok = x.Next(nil, id, nil); ok {
+		return person, true
 	}
-	a, ok := x.anons.Get(id)
-	if !ok || x.anonPerson[a] == noPerson {
-		return 0, false
-	}
-	if u := x.anonUser[a]; u != 0 {
-		return x.canon[x.userPerson[u-1]], true
-	}
-	return x.canon[x.anonPerson[a]], true
+	return x.Next(nil, nil, id)
 }
 
 // Knows reports whether an id is known as a userId, and whether as an anonymousId.
@@ -289,31 +274,30 @@ func (x *Graph) Knows(id []byte) (asUser, asAnonymous bool) {
 	return asUser, asAnonymous
 }
 
-// Next returns the person of the next event with these ids, of which one may be nil. ok is false
-// for a new person.
-func (x *Graph) Next(userID, anonymousID []byte) (person uint32, ok bool) {
-	x.RLock()
-	defer x.RUnlock()
-	if len(userID) > 0 {
-		user, ok := x.users.Get(userID)
-		if ok && len(anonymousID) > 0 && x.isSeparated(user, everyDevice) {
-			userID = nil
-		} else if ok {
-			return x.canon[x.userPerson[user]], true
-		}
-	}
-	anon, ok := x.anons.Get(anonymousID)
+// Next returns the person of the next event with these ids, of which one may be empty. ok is false
+// for a new person. The caller holds the lock.
+func (x *Graph) Next(g *Guard, userID, anonymousID []byte) (person uint32, ok bool) {
+	user, hasUser := lookUp(x.users, userID)
+	anon, hasAnon := lookUp(x.anons, anonymousID)
 	switch {
-	case len(anonymousID) == 0 || !ok:
+	case hasUser && (len(anonymousID) == 0 || !x.leavesToDevice(g, user, anon)):
+		return x.canon[x.userPerson[user]], true
+	case !hasAnon:
 		return 0, false
-	case x.anonUser[anon] != 0 && len(userID) > 0: // another user's device
-		return 0, false
-	case x.anonUser[anon] != 0:
-		return x.canon[x.userPerson[x.anonUser[anon]-1]], true
-	case x.anonPerson[anon] == noPerson:
+	case !hasUser && len(userID) > 0 && x.anonUser[anon] != 0: // a new user on another user's device
 		return 0, false
 	}
 	return x.canon[x.anonPerson[anon]], true
+}
+
+// unknownID is the ordinal of an id that the graph does not have.
+const unknownID = everyDevice - 1
+
+func lookUp(ids *index.Directory, id []byte) (ordinal uint32, ok bool) {
+	if ordinal, ok = ids.Get(id); !ok || len(id) == 0 { // deleted ids are empty
+		return unknownID, false
+	}
+	return ordinal, true
 }
 
 // IDs returns the userId of a person, or nil, and up to limit anonymousIds, oldest link first. The
@@ -333,7 +317,7 @@ func (x *Graph) IDs(person uint32, limit int) (userID []byte, anonymousIDs [][]b
 // The caller holds the lock.
 func (x *Graph) Each(f func(kind byte, id []byte, name string)) {
 	add := func(kind byte, id []byte, person uint32) {
-		if person != noPerson && len(id) > 0 {
+		if len(id) > 0 {
 			f(kind, id, x.Name(person))
 		}
 	}
@@ -341,9 +325,6 @@ func (x *Graph) Each(f func(kind byte, id []byte, name string)) {
 		add('u', x.users.Text(uint32(u)), p)
 	}
 	for a, p := range x.anonPerson {
-		if u := x.anonUser[a]; u != 0 {
-			p = x.userPerson[u-1]
-		}
 		add('a', x.anons.Text(uint32(a)), p)
 	}
 }

@@ -8,13 +8,13 @@ const (
 )
 
 // BelongsTo returns the key of the person of a row, or nil if the ids of the row tell it: its userId, else its anonymousId.
-// They do unless somebody was anonymised or unlinked. The arguments are as the row was written. The caller holds the lock.
+// They do unless somebody was anonymised, unlinked or crowded. The arguments are as the row was written. The caller holds the lock.
 func (x *Graph) BelongsTo(person, userRef, anonRef uint32) []byte {
 	current := x.Current(person)
 	if x.nameless.Contains(current) {
 		return []byte(AnonymisedPrefix + anonymisedName(current))
 	}
-	if x.moved.IsEmpty() {
+	if x.moved.IsEmpty() && len(x.crowded) == 0 {
 		return nil
 	}
 	user, _ := x.User(person, userRef)
@@ -24,7 +24,7 @@ func (x *Graph) BelongsTo(person, userRef, anonRef uint32) []byte {
 	}
 	device := x.AnonymousID(person, anonRef)
 	anon, _ := x.Anon(person, anonRef)
-	isOfDevice := device != nil && x.anonPerson[anon] != noPerson && x.canon[x.anonPerson[anon]] == current
+	isOfDevice := device != nil && x.canon[x.anonPerson[anon]] == current
 	switch {
 	case isOfDevice && !hasUser:
 		return nil

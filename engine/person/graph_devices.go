@@ -22,8 +22,14 @@ func (x *Graph) RowDevice(person, userRef, anonRef uint32) (device uint32, hasUs
 	if !hasAnon {
 		return 0, hasUser, false
 	}
-	if hasUser && x.isSeparated(user, everyDevice) {
-		hasUser = false // the event belongs to the anonymousId
+	if hasUser && x.userPerson[user] != x.Current(person) {
+		hasUser = false // the event belongs to the anonymousId, see leavesToDevice
 	}
 	return anon + 1, hasUser, hasUser && x.Linked(anon, user)
+}
+
+// Unclaimed reports whether an anonymousId has no user yet, so that the next event with a userId links it. The caller holds the lock.
+func (x *Graph) Unclaimed(anonymousID []byte) bool {
+	anon, known := lookUp(x.anons, anonymousID)
+	return !known || x.anonUser[anon] == 0
 }

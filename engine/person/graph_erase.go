@@ -52,12 +52,10 @@ func newErased(secret []byte) erased {
 
 func anonymisedName(person uint32) string { return fmt.Sprintf("anonymised-%d", person) }
 
-func (e *erased) hash(kind byte, id []byte) refused { return hashOf(e.secret, kind, id) }
+func (e *erased) hash(kind byte, id []byte) refused { return HashID(e.secret, kind, id) }
 
 // HashID returns the hash of a userId (kind 'u') or an anonymousId ('a') for RefusedIDs.
-func HashID(secret []byte, kind byte, id []byte) [hashBytes]byte { return hashOf(secret, kind, id) }
-
-func hashOf(secret []byte, kind byte, id []byte) (h refused) {
+func HashID(secret []byte, kind byte, id []byte) (h [hashBytes]byte) {
 	d := sha256.New()
 	d.Write(secret)
 	d.Write([]byte{kind})
@@ -202,13 +200,14 @@ func (x *Graph) RefusesAny() bool { return len(x.refused) > 0 || len(x.foreign) 
 // The caller holds the lock.
 func (x *Graph) Allow(id []byte) bool {
 	found := x.allowForeign(id)
-	found = x.relinkAll(id) || found
+	user, _ := lookUp(x.users, id)
+	found = x.relink(pair{user, everyDevice}) || found
 	hashes := []refused{x.hash('u', id), x.hash('a', id)}
 	hashes = slices.DeleteFunc(hashes, func(h refused) bool { _, ok := x.refused[h]; return !ok })
 	if len(hashes) == 0 {
 		return found
 	}
-	x.appendAllow(hashes)
+	x.pending = appendHashes(append(x.pending, 0, 0, opAllow), hashes)
 	x.allow(hashes)
 	return true
 }

@@ -24,6 +24,7 @@ import (
 //	| 0 | 0 | 4 | those of them that are allowed again, in the same form |
 //	| 0 | 0 | 5 | uvarint user | uvarint 1+anonymousId, 0 for all |  a user separated from devices, see Unlink
 //	| 0 | 0 | 6 | the same |                                          the separation ends
+//	| 0 | 0 | 7 | the same |                                          a user has borrowed a device, see Guard
 //
 // When ids were deleted, the file is rewritten (RewriteGraphFile). Each deleted id is replaced by a
 // text that no client can send: 0xff, the kind of the id, and its ordinal.
@@ -34,6 +35,7 @@ const (
 	opAllowForeign = 4
 	opUnlink       = 5
 	opRelink       = 6
+	opBorrow       = 7
 )
 
 // GraphFormat is the format of the identity file.
@@ -41,9 +43,6 @@ var GraphFormat = frame.Journal{Magic: "SPOORIDN", Version: 1}
 
 // ErrGraphFile is wrapped if the file is invalid.
 var ErrGraphFile = errors.New("invalid identity file")
-
-// appendOp records ids that changed the graph.
-func (x *Graph) appendOp(userID, anonID []byte) { x.pending = appendIDs(x.pending, userID, anonID) }
 
 func appendIDs(dst, userID, anonID []byte) []byte {
 	for _, id := range [2][]byte{userID, anonID} {
@@ -64,10 +63,6 @@ func (x *Graph) appendErase(mode ErasureMode, person uint32, known bool, hashes 
 	}
 	x.pending = binary.AppendUvarint(append(x.pending, 0, 0, opErase, byte(mode)), n)
 	x.pending = appendHashes(x.pending, hashes)
-}
-
-func (x *Graph) appendAllow(hashes []refused) {
-	x.pending = appendHashes(append(x.pending, 0, 0, opAllow), hashes)
 }
 
 func appendHashes(dst []byte, hashes []refused) []byte {
@@ -128,7 +123,7 @@ func (x *Graph) replay(ops []byte, seen resolved) error {
 				return err
 			}
 		} else {
-			_, user, anon = x.Observe(ids[0], ids[1])
+			_, user, anon = x.Observe(nil, ids[0], ids[1])
 		}
 		if seen != nil {
 			seen(before[:len(before)-len(ops)], ids[0], ids[1], user, anon)
@@ -168,15 +163,18 @@ func (x *Graph) special(ops []byte) ([]byte, error) {
 		}
 		x.allow(hashes)
 		return rest, nil
-	case opUnlink, opRelink:
-		s, rest, err := x.readSeparated(ops)
+	case opUnlink, opRelink, opBorrow:
+		s, rest, err := x.readPair(ops)
 		if err != nil {
 			return nil, err
 		}
-		if kind == opUnlink {
+		switch kind {
+		case opUnlink:
 			x.unlink(s)
-		} else {
+		case opRelink:
 			delete(x.separated, s)
+		case opBorrow:
+			x.borrowed[s] = struct{}{}
 		}
 		return rest, nil
 	case opRefuse, opAllowForeign:

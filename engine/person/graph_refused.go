@@ -37,11 +37,7 @@ var ErrTooManySecrets = errors.New("the store already has lists of deleted users
 //	| uvarint length of the secret | secret | uvarint n | n hashes of 16 bytes |
 func AppendRefusedIDs(dst []byte, r *RefusedIDs) []byte {
 	dst = append(binary.AppendUvarint(dst, uint64(len(r.Secret))), r.Secret...)
-	dst = binary.AppendUvarint(dst, uint64(len(r.Hashes)))
-	for i := range r.Hashes {
-		dst = append(dst, r.Hashes[i][:]...)
-	}
-	return dst
+	return appendHashes(dst, r.Hashes)
 }
 
 // ReadRefusedIDs decodes what AppendRefusedIDs appended, and returns the rest. It does not keep b.
@@ -51,8 +47,7 @@ func ReadRefusedIDs(b []byte) (r RefusedIDs, rest []byte, err error) {
 		return r, nil, fmt.Errorf("%w: a secret of %d bytes in %d bytes", ErrGraphFile, n, len(b))
 	}
 	r.Secret = slices.Clone(b[used : used+int(n)])
-	hashes, rest, err := readHashes(b[used+int(n):])
-	r.Hashes = append(r.Hashes, hashes...)
+	r.Hashes, rest, err = readHashes(b[used+int(n):])
 	return r, rest, err
 }
 
@@ -63,7 +58,7 @@ type list struct {
 }
 
 func (l *list) has(kind byte, id []byte) bool {
-	_, ok := l.hashes[hashOf(l.secret, kind, id)]
+	_, ok := l.hashes[HashID(l.secret, kind, id)]
 	return ok
 }
 
@@ -123,7 +118,7 @@ func (x *Graph) allowForeign(id []byte) (found bool) {
 		gone := RefusedIDs{Secret: l.secret}
 		for _, kind := range []byte{'u', 'a'} {
 			if l.has(kind, id) {
-				gone.Hashes = append(gone.Hashes, hashOf(l.secret, kind, id))
+				gone.Hashes = append(gone.Hashes, HashID(l.secret, kind, id))
 			}
 		}
 		if len(gone.Hashes) > 0 {

@@ -44,7 +44,7 @@ func random(r *rand.Rand) (x *Graph, file []byte, gone map[string]bool) {
 				}
 				delete(gone, string(anon))
 				if user != nil || anon != nil {
-					x.Observe(user, anon)
+					x.Observe(nil, user, anon)
 				}
 				continue
 			}
@@ -94,7 +94,7 @@ func TestAFileGivesTheStateBackAndWrittenAnewItNamesNobodyWhoWasErased(t *testin
 func TestARefusedIdIsRefusedByAnotherSecretToo(t *testing.T) {
 	for _, s := range [][]byte{secret, []byte("another secret ")} {
 		x := NewGraph(s)
-		x.Observe([]byte("u"), []byte("a"))
+		x.Observe(nil, []byte("u"), []byte("a"))
 		require.True(t, x.Erase([]byte("u"), Person).Known)
 		require.True(t, x.Refused([]byte("u"), nil))
 		require.True(t, x.Refused(nil, []byte("a")))
@@ -108,8 +108,8 @@ func TestARefusedIdIsRefusedByAnotherSecretToo(t *testing.T) {
 
 func TestIdsThatAnotherStoreRefusedAreRefusedUntilTheyAreAllowed(t *testing.T) {
 	before := NewGraph([]byte("the store before"))
-	before.Observe([]byte("u"), []byte("a"))
-	before.Observe([]byte("v"), nil)
+	before.Observe(nil, []byte("u"), []byte("a"))
+	before.Observe(nil, []byte("v"), nil)
 	before.Erase([]byte("u"), Person)
 	before.Erase([]byte("v"), Person)
 	before.Erase([]byte("nobody"), Person)
@@ -126,7 +126,7 @@ func TestIdsThatAnotherStoreRefusedAreRefusedUntilTheyAreAllowed(t *testing.T) {
 		}
 	}
 	checkpoint()
-	x.Observe([]byte("wanda-4711"), nil)
+	x.Observe(nil, []byte("wanda-4711"), nil)
 	x.Erase([]byte("wanda-4711"), Person)
 	check := func(x *Graph, vRefused bool) {
 		t.Helper()

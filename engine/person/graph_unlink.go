@@ -9,9 +9,9 @@ import (
 // a shared device. Unlink separates the devices from such a user. Like a deletion, it retires the ordinals
 // of the user's rows. The engine then stores the rows again, with the persons that Regrouped returns.
 
-// separated is a link that events don't create any more. With anon = everyDevice, the user is linked to no
-// device, and what it sends belongs to the device.
-type separated struct{ user, anon uint32 }
+// pair is a user and a device. If they are separated, events don't link them any more. With anon = everyDevice, the user is
+// linked to no device, and what it sends belongs to the device.
+type pair struct{ user, anon uint32 }
 
 const everyDevice = ^uint32(0)
 
@@ -37,17 +37,17 @@ func (x *Graph) Unlink(userID, anonymousID []byte) (out Unlinked, known bool) {
 	if !known {
 		return out, false
 	}
-	x.appendSeparated(opUnlink, s)
+	x.appendPair(opUnlink, s)
 	return x.unlink(s), true
 }
 
-func (x *Graph) linked(userID, anonymousID []byte) (s separated, ok bool) {
+func (x *Graph) linked(userID, anonymousID []byte) (s pair, ok bool) {
 	user, known := x.users.Get(userID)
 	if anonymousID == nil {
-		return separated{user, everyDevice}, known
+		return pair{user, everyDevice}, known
 	}
 	anon, hasAnon := x.anons.Get(anonymousID)
-	return separated{user, anon}, known && hasAnon && x.Linked(anon, user)
+	return pair{user, anon}, known && hasAnon && x.Linked(anon, user)
 }
 
 // PlanUnlink returns what Unlink would do, with the old person in place of all new ones.
@@ -73,7 +73,7 @@ func (x *Graph) PlanUnlink(userID, anonymousID []byte) (out Unlinked, known bool
 }
 
 // unlink applies a decision of Unlink, also when it is replayed.
-func (x *Graph) unlink(s separated) Unlinked {
+func (x *Graph) unlink(s pair) Unlinked {
 	x.count++
 	x.separated[s] = struct{}{}
 	old := x.canon[x.userPerson[s.user]]
@@ -112,34 +112,23 @@ func (x *Graph) Regrouped(u *Unlinked, old, userRef, anonRef uint32) (person uin
 	if person, moves = u.moved[anon]; moves {
 		return person, true
 	}
-	if u.everyDevice && x.anonPerson[anon] != noPerson { // a device of another user
+	if u.everyDevice { // a device of another user
 		return x.canon[x.anonPerson[anon]], true
 	}
 	return u.Next, false
 }
 
-// Relink allows a link that Unlink has separated; identify calls do that for a single device. The caller
+// Relink allows a link that Unlink has pair; identify calls do that for a single device. The caller
 // holds the lock.
 func (x *Graph) Relink(userID, anonymousID []byte) {
-	if len(x.separated) == 0 {
-		return
-	}
-	user, hasUser := x.users.Get(userID)
-	anon, hasAnon := x.anons.Get(anonymousID)
-	if hasUser && hasAnon {
-		x.relink(separated{user, anon})
-	}
+	user, _ := lookUp(x.users, userID)
+	anon, _ := lookUp(x.anons, anonymousID)
+	x.relink(pair{user, anon})
 }
 
-// relinkAll ends the separation of a user from all devices.
-func (x *Graph) relinkAll(userID []byte) (found bool) {
-	user, known := x.users.Get(userID)
-	return known && x.relink(separated{user, everyDevice})
-}
-
-func (x *Graph) relink(s separated) (found bool) {
+func (x *Graph) relink(s pair) (found bool) {
 	if _, found = x.separated[s]; found {
-		x.appendSeparated(opRelink, s)
+		x.appendPair(opRelink, s)
 		delete(x.separated, s)
 	}
 	return found
@@ -155,28 +144,25 @@ func (x *Graph) Current(person uint32) uint32 {
 }
 
 func (x *Graph) isSeparated(user, anon uint32) bool {
-	if len(x.separated) == 0 {
-		return false
-	}
-	_, found := x.separated[separated{user, anon}]
+	_, found := x.separated[pair{user, anon}]
 	return found
 }
 
-func (x *Graph) appendSeparated(op byte, s separated) {
+func (x *Graph) appendPair(op byte, s pair) {
 	x.pending = binary.AppendUvarint(append(x.pending, 0, 0, op), uint64(s.user))
 	x.pending = binary.AppendUvarint(x.pending, uint64(s.anon+1)) // 0 for every device
 }
 
-func (x *Graph) readSeparated(ops []byte) (s separated, rest []byte, err error) {
+func (x *Graph) readPair(ops []byte) (s pair, rest []byte, err error) {
 	user, used := binary.Uvarint(ops)
 	if used > 0 {
 		ops = ops[used:]
 		var anon uint64
 		anon, used = binary.Uvarint(ops)
-		s = separated{uint32(user), uint32(anon) - 1}
+		s = pair{uint32(user), uint32(anon) - 1}
 		if used > 0 && user < uint64(len(x.userPerson)) && anon <= uint64(len(x.anonUser)) {
 			return s, ops[used:], nil
 		}
 	}
-	return s, nil, fmt.Errorf("%w: a separated user %d of %d", ErrGraphFile, user, len(x.userPerson))
+	return s, nil, fmt.Errorf("%w: a pair with user %d of %d", ErrGraphFile, user, len(x.userPerson))
 }

@@ -11,6 +11,7 @@ package person
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 
@@ -111,13 +112,8 @@ func (s *TraitStore) Set(person uint32, time int64, call int, leaves []event.Lea
 	st := stamp{time, s.last<<maxCallBits | uint64(call)}
 	taken := make([]event.Leaf, 0, len(leaves))
 	for len(leaves) > 0 {
-		name := nameOf(leaves[0].Path)
-		n := 1
-		for n < len(leaves) && nameOf(leaves[n].Path) == name {
-			n++
-		}
-		trait := leaves[:n]
-		leaves = leaves[n:]
+		name, trait := firstTrait(leaves)
+		leaves = leaves[len(trait):]
 		switch current, ok := s.stampOf(person, name); {
 		case ok && st.before(current) && name != ConsentTrait: // a later call was applied before this one
 		case name != ConsentTrait && !s.fits(person, name, trait):
@@ -131,6 +127,15 @@ func (s *TraitStore) Set(person uint32, time int64, call int, leaves []event.Lea
 		s.logSet(person, st, taken)
 	}
 	return leftOut
+}
+
+// firstTrait returns the leaves at the beginning that belong to one trait.
+func firstTrait(leaves []event.Leaf) (name string, trait []event.Leaf) {
+	name, n := nameOf(leaves[0].Path), 1
+	for n < len(leaves) && nameOf(leaves[n].Path) == name {
+		n++
+	}
+	return name, leaves[:n]
 }
 
 // nameOf returns the first part of a path, with escapes: the name of the trait.
@@ -256,6 +261,23 @@ func (s *TraitStore) Join(from, to uint32) {
 	if s.join(from, to) {
 		s.logJoin(from, to)
 	}
+}
+
+// Merge is Join for a device that becomes part of a user. Under a guard, the user keeps its consent, and gets that of the device
+// only for other purposes.
+func (s *TraitStore) Merge(device, user uint32, g *Guard) {
+	consent, own := s.Consent(device), s.Consent(user)
+	s.Join(device, user)
+	if g == nil || len(own) == 0 || len(consent) == 0 {
+		return
+	}
+	maps.Copy(consent, own)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st, _ := s.stampOf(user, ConsentTrait)
+	leaves := ConsentLeaves(consent)
+	s.assign(user, ConsentTrait, leaves, s.newStamp(st))
+	s.logSet(user, st, leaves)
 }
 
 func (s *TraitStore) join(from, to uint32) bool {

@@ -101,12 +101,9 @@ func (r *reader) set() {
 	}
 	ref := s.newStamp(st)
 	for len(leaves) > 0 {
-		name, n := nameOf(leaves[0].Path), 1
-		for n < len(leaves) && nameOf(leaves[n].Path) == name {
-			n++
-		}
-		s.assign(person, name, leaves[:n], ref)
-		leaves = leaves[n:]
+		name, trait := firstTrait(leaves)
+		s.assign(person, name, trait, ref)
+		leaves = leaves[len(trait):]
 	}
 }
 

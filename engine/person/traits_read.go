@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"spoor/engine/event"
+	"spoor/segment/batch"
 )
 
 // Person returns a person's traits, sorted by path. Their strings must not be modified.
@@ -128,6 +129,32 @@ const AssignmentPrefix = "$experiment/"
 // consent calls set it. The latest in log order counts, whatever its timestamp, and it is exempt
 // from limits.
 const ConsentTrait = "$consent"
+
+// Consent returns a person's consent by purpose.
+func (s *TraitStore) Consent(person uint32) map[string]bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	purposes := map[string]bool{}
+	for _, c := range s.names[ConsentTrait] {
+		if x := c.get(person); x.value != 0 {
+			if l, _ := leafOf(c.path, s.values.Text(x.value-1)); l.Kind == batch.KindBool && c.path != ConsentTrait {
+				purposes[batch.SplitPath(c.path)[1]] = l.Bool
+			}
+		}
+	}
+	return purposes
+}
+
+// ConsentLeaves returns the trait that holds a consent.
+func ConsentLeaves(purposes map[string]bool) (leaves []event.Leaf) {
+	if len(purposes) == 0 { // removes the consent
+		return []event.Leaf{{Path: ConsentTrait, Kind: batch.KindJSON, Text: []byte("{}")}}
+	}
+	for _, name := range slices.Sorted(maps.Keys(purposes)) {
+		leaves = append(leaves, event.Leaf{Path: batch.JoinPath(ConsentTrait, name), Kind: batch.KindBool, Bool: purposes[name]})
+	}
+	return leaves
+}
 
 // Value returns a person's value at a path. Its text must not be modified.
 func (s *TraitStore) Value(person uint32, path string) (l event.Leaf, ok bool) {

@@ -14,7 +14,7 @@ import (
 
 // getDoctor checks what this server needs, and how this request has reached it.
 func (a *API) getDoctor(ctx *fasthttp.RequestCtx, _ httpd.Target) error {
-	checks := []health.Check{a.checkOpenAccess(), a.checkEncryption(ctx), a.checkProxy(ctx)}
+	checks := []health.Check{a.checkOpenAccess(), a.checkEncryption(ctx), a.checkProxy(ctx), a.checkPersons()}
 	for _, use := range slices.Sorted(maps.Keys(a.Certificates)) {
 		checks = append(checks, a.Certificates[use].Check(use, a.env.Now()))
 	}
@@ -32,6 +32,20 @@ func (a *API) checkOpenAccess() health.Check {
 	if a.env.HTTP.Keys.IsOpen() {
 		c.Message = "no API key is needed, because only this machine can reach the server"
 		c.Fix = "Before you open it to others, run spoor key create --kind admin --name ops."
+	}
+	return c
+}
+
+// checkPersons warns when half of the limit of persons is used up, which leaves about as much time as the project has run.
+func (a *API) checkPersons() health.Check {
+	used := a.env.Store.DB.PersonLimitUsed()
+	c := health.Check{Name: "persons", Status: health.OK, Message: fmt.Sprintf("%d %% of the limit of 134,217,728 persons is used", int(100*used))}
+	if used >= 0.5 {
+		c.Status = health.Warning
+		c.Fix = "At 100 %, events of new persons are rejected. Deleting makes no room; send new traffic to another project: spoor project create NAME"
+	}
+	if used >= 0.9 {
+		c.Status = health.Problem
 	}
 	return c
 }

@@ -62,7 +62,7 @@ func (x *QualityCmd) Run(ctx context.Context, env *environment) error {
 			cmp.Or(s.Watermark, "unknown"))
 	}
 	for _, user := range r.SharedUsers {
-		env.printf("userId %q is linked to %d devices. If it is no single person: spoor person unlink %q\n",
+		env.printf("userId %q has %d devices and links no more. If it is a shared account, add it to sharedAccounts in the policy. If it identifies nobody: spoor person unlink %q\n",
 			user.UserID, user.Devices, user.UserID)
 	}
 	return nil

@@ -159,8 +159,12 @@ func (a *API) erase(ctx context.Context, r *erasure.Request) (record *erasure.Re
 	return result.Erasure, index, nil
 }
 
-// checkUnlink refuses to unlink a user with too many events: every node stores them again at once.
+// checkUnlink refuses to unlink a user with too many events: every node stores them again at once. Each device also
+// needs a new person.
 func (a *API) checkUnlink(c *api.Request, r *erasure.Request) error {
+	if a.env.Store.DB.CheckUnlink(r) != nil {
+		return api.ErrPersonLimit
+	}
 	view, err := a.env.Store.DB.View()
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ func (p storedPersons) KnowsID(id string) (asUser, asAnonymous bool) {
 
 // FindPerson implements Persons.
 func (p storedPersons) FindPerson(userID, anonymousID string, paths []string) (Person, bool) {
-	number, firstID, isKnown := p.Store.DB.PersonOf([]byte(userID), []byte(anonymousID))
+	number, firstID, isKnown := p.Store.DB.PersonOf(p.Store.Guard(), []byte(userID), []byte(anonymousID))
 	if !isKnown {
 		return Person{}, false
 	}
@@ -51,7 +51,7 @@ func (p storedPersons) Assign(ctx context.Context, userID, anonymousID string, t
 		call.Traits = append(call.Traits, event.Leaf{Path: path, Kind: batch.KindString, Text: []byte(value)})
 	}
 	slices.SortFunc(call.Traits, func(a, b event.Leaf) int { return strings.Compare(a.Path, b.Path) })
-	_, _, err := p.Store.Propose(ctx, engine.AssignEntry(call))
+	_, _, err := p.Store.Propose(ctx, append(p.Store.AppendGuard(nil), engine.AssignEntry(call)...))
 	if errors.Is(err, api.ErrOldNodes) {
 		return nil // nobody is in an experiment until all nodes are upgraded
 	}

@@ -59,10 +59,12 @@ var (
 	// one by now, so the same request can be sent again.
 	ErrConflict error = Fail(http.StatusServiceUnavailable, "conflict", "another change came first; nothing was stored, send the request again")
 	// ErrOldNodes also occurs in a new cluster, which needs a moment to find out what its nodes support.
-	ErrOldNodes error = Fail(http.StatusServiceUnavailable, "old_nodes", "nodes with an older version don't support this request; upgrade all nodes first")
-	ErrTooLarge error = Fail(http.StatusRequestEntityTooLarge, "too_large", "an event or document is too large to be stored")
-	ErrDiskFull error = Fail(http.StatusInsufficientStorage, "disk_full", "the server's disk is full; nothing was stored").Again()
-	ErrErased         = Fail(http.StatusForbidden, "person_erased", "this person was deleted; POST /api/users/ID/allow accepts new events of this ID")
+	ErrOldNodes    error = Fail(http.StatusServiceUnavailable, "old_nodes", "nodes with an older version don't support this request; upgrade all nodes first")
+	ErrTooLarge    error = Fail(http.StatusRequestEntityTooLarge, "too_large", "an event or document is too large to be stored")
+	ErrDiskFull    error = Fail(http.StatusInsufficientStorage, "disk_full", "the server's disk is full; nothing was stored").Again()
+	ErrErased            = Fail(http.StatusForbidden, "person_erased", "this person was deleted; POST /api/users/ID/allow accepts new events of this ID")
+	ErrPersonLimit       = Fail(http.StatusConflict, "person_limit",
+		"this needs a new person, but the project is at its limit of persons; send new persons to another project, and see spoor doctor")
 
 	ErrShuttingDown error = Fail(http.StatusServiceUnavailable, "shutting_down", "the server is shutting down; nothing was stored, send the request again").Final()
 	// ErrOverloaded: the log takes no more entries at the moment.

@@ -79,6 +79,7 @@ var DocumentedErrors = []ErrorGroup{
 		{"number_out_of_range", "400", "A number is too large to be stored."},
 		{"batch_full", "400", "The event does not fit into one log entry. Send smaller events."},
 		{"event_not_allowed", "", "The write key may not send this event name."},
+		{"person_limit", "409", "The project has no room for a new person. An event is kept as a dead letter. See [the limit of persons](../operate/scale.md#the-limit-of-persons)."},
 		{"person_erased", "403", "The user was deleted. Allow new events with `spoor erase allow USER`."},
 		{"no_consent", "", "The person did not consent. This is not a client error; do not retry."},
 		{"expired", "", "The event is older than the retention period."},

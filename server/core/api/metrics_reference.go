@@ -110,8 +110,13 @@ var DocumentedMetrics = []MetricGroup{
 		{Name: "spoor_placeholder_ids_total", Type: "counter", Help: "Ids such as `undefined` that were ignored because they identify nobody."},
 		{
 			Name: "spoor_shared_user_ids", Type: "gauge",
-			Help:  "userIds with more than 100 devices, which probably stand for many people.",
-			Alert: "Above 0: see `spoor quality`, and use `spoor person unlink`",
+			Help:  "userIds with more than 100 devices, which probably stand for many people and link no more devices.",
+			Alert: "Above 0: see `spoor quality`, and use `spoor person unlink` or `sharedAccounts` in the policy",
+		},
+		{
+			Name: "spoor_person_limit_used_ratio", Type: "gauge",
+			Help:  "Share of the limit of 134,217,728 persons that is used up. At 1, events of new persons are rejected.",
+			Alert: "Above 0.5: plan another project",
 		},
 		{Name: "spoor_dead_letters_total", Type: "counter", Help: "Events that became dead letters."},
 		{

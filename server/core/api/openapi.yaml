@@ -3676,6 +3676,10 @@ components:
       type: object
       additionalProperties: false
       properties: &policyProperties
+        sharedAccounts:
+          type: array
+          items: {type: string}
+          description: userIds that may link more than 100 devices. At most 16 KiB in all.
         unknownEvents: {$ref: "#/components/schemas/Mode"}
         redact:
           type: object
@@ -3821,7 +3825,7 @@ components:
         sharedUsers:
           type: array
           maxItems: 100
-          description: "userIds that link more than 100 devices, which probably stand for many people."
+          description: "userIds with more than 100 devices, which probably stand for many people and link no more devices. Without the sharedAccounts of the policy."
           items: {type: object, required: [userId, devices], additionalProperties: false, properties: {userId: {type: string}, devices: {type: integer, minimum: 101}}}
         series:
           type: array

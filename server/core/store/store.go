@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"sync/atomic"
 	"time"
 
 	"spoor/engine"
 	enginelog "spoor/engine/audit"
+	"spoor/engine/person"
 	"spoor/server/core/api"
 	"spoor/server/core/audit"
 	"spoor/server/core/docstore"
@@ -59,15 +61,26 @@ type Store struct {
 	Now       func() time.Time
 	// CheckVersion returns an error if a node of the cluster is too old for an entry; nil: none is. Set it before the first use.
 	CheckVersion func(entry []byte) error
+	// Guard returns the guard for events and identify calls, which follows from the policy. Set it before the first use.
+	Guard func() *person.Guard
 
 	noAuditUntil atomic.Int64 // nodes are too old for the audit log, in nanoseconds since the Unix epoch
 }
 
 // New returns the store of a node. now is the clock for the receipt of events and for relative times in queries.
 func New(log Log, db *engine.DB, now func() time.Time) *Store {
-	s := &Store{Log: log, DB: db, Now: now}
+	s := &Store{Log: log, DB: db, Now: now, Guard: func() *person.Guard { return &person.Guard{} }}
 	s.Documents = docstore.New(db, s.commitDocument)
 	return s
+}
+
+// AppendGuard appends what comes before an entry of events or identify calls: the guard, or nothing while a node is too old for it.
+func (s *Store) AppendGuard(dst []byte) []byte {
+	guarded := engine.AppendGuard(dst, s.Guard())
+	if s.CheckVersion != nil && s.CheckVersion(guarded[len(dst):]) != nil {
+		return dst
+	}
+	return guarded
 }
 
 // Leads reports whether this node is ready and the leader of its cluster.
@@ -145,10 +158,9 @@ func (s *Store) AuditLog() *enginelog.Store { return s.DB.AuditLog() }
 
 // EachUser implements audit.Store.
 func (s *Store) EachUser(f func(id []byte) bool) {
-	const all = 1 << 20
 	identity := s.DB.Identity()
 	for number := range uint32(identity.Persons()) {
-		userID, anonymousIDs := identity.IDs(number, all)
+		userID, anonymousIDs := identity.IDs(number, math.MaxInt)
 		if userID != nil && !f(userID) {
 			return
 		}
@@ -188,12 +200,13 @@ func (s *Store) commitDocument(ctx context.Context, change docstore.Change) (ind
 // Gauges returns the metrics of the log and the database, by name.
 func (s *Store) Gauges() map[string]func() float64 {
 	return map[string]func() float64{
-		"spoor_applied_index":     func() float64 { return float64(s.DB.AppliedIndex()) },
-		"spoor_durable_index":     func() float64 { return float64(s.DB.DurableIndex()) },
-		"spoor_commit_index":      func() float64 { return float64(s.Log.Cluster().Commit) },
-		"spoor_cluster_term":      func() float64 { return float64(s.Log.Cluster().Term) },
-		"spoor_cluster_members":   func() float64 { return float64(len(s.Log.Cluster().Members)) },
-		"spoor_dead_letters":      func() float64 { n, _, _ := s.DB.DeadLetters().Len(); return float64(n) },
-		"spoor_dead_letter_bytes": func() float64 { _, bytes, _ := s.DB.DeadLetters().Len(); return float64(bytes) },
+		"spoor_applied_index":           func() float64 { return float64(s.DB.AppliedIndex()) },
+		"spoor_durable_index":           func() float64 { return float64(s.DB.DurableIndex()) },
+		"spoor_commit_index":            func() float64 { return float64(s.Log.Cluster().Commit) },
+		"spoor_cluster_term":            func() float64 { return float64(s.Log.Cluster().Term) },
+		"spoor_cluster_members":         func() float64 { return float64(len(s.Log.Cluster().Members)) },
+		"spoor_person_limit_used_ratio": s.DB.PersonLimitUsed,
+		"spoor_dead_letters":            func() float64 { n, _, _ := s.DB.DeadLetters().Len(); return float64(n) },
+		"spoor_dead_letter_bytes":       func() float64 { _, bytes, _ := s.DB.DeadLetters().Len(); return float64(bytes) },
 	}
 }

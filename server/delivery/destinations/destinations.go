@@ -177,7 +177,7 @@ func Titles(documents *docstore.Store) (titles []string) {
 
 // personKey returns what is the same for all events of a person, whatever IDs they have: the person's first ID.
 func (d *Destinations) personKey(userID, anonymousID []byte) []byte {
-	if _, firstID, isKnown := d.Store.DB.PersonOf(userID, anonymousID); isKnown {
+	if _, firstID, isKnown := d.Store.DB.PersonOf(d.Store.Guard(), userID, anonymousID); isKnown {
 		return bytes.Clone(firstID)
 	}
 	if len(anonymousID) > 0 {

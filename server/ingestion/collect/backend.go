@@ -3,6 +3,7 @@ package collect
 import (
 	"context"
 
+	"spoor/engine"
 	"spoor/engine/deadletter"
 	"spoor/engine/person"
 	"spoor/segment/batch"
@@ -42,15 +43,10 @@ func (b *backend) CommitDeadLetters(ctx context.Context, _ deadletter.Bounds, en
 }
 
 // Identify implements intake.Log. Whether the IDs get linked turns out at the server.
-func (b *backend) Identify(ctx context.Context, call *person.IdentifyCall) (linked bool, leftOut []string, index uint64, err error) {
-	return true, nil, 0, b.delivery.write(ctx, records.AppendIdentify(nil, call))
-}
-
-// IdentifyAll implements intake.Log.
-func (b *backend) IdentifyAll(ctx context.Context, calls []person.IdentifyCall) (erased []int, index uint64, err error) {
+func (b *backend) Identify(ctx context.Context, calls []person.IdentifyCall) (results []engine.IdentifyResult, index uint64, err error) {
 	var list []byte
 	for i := range calls {
 		list = records.AppendIdentify(list, &calls[i])
 	}
-	return nil, 0, b.delivery.write(ctx, list)
+	return make([]engine.IdentifyResult, len(calls)), 0, b.delivery.write(ctx, list)
 }

@@ -2,6 +2,7 @@ package compat_test
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -96,4 +97,32 @@ func TestTraitsOfAnEventNeedItsConsent(t *testing.T) {
 		{"event":"x","distinct_id":"ann","$set":{"plan":"pro","email":"ann@a.de"}}]}`)
 	require.Equal(t, "1", r.header.Get("X-Spoor-Rejected"))
 	require.Contains(t, string(n.do("GET", "/api/users/ann", nil).body), `"traits":{"plan":"pro"}`)
+}
+
+func TestNoProtocolLinksADeviceThatDeniedConsent(t *testing.T) {
+	for _, call := range [][2]string{
+		{"/v1/alias", `{"userId":"ann-1","previousId":"phone"}`},
+		{"/v1/identify", `{"userId":"ann-1","anonymousId":"phone"}`},
+		{"/v1/track", `{"event":"view","userId":"ann-1","anonymousId":"phone"}`},
+		{"/batch/", `{"api_key":"k","batch":[{"event":"$identify","distinct_id":"ann-1","properties":{"$anon_distinct_id":"phone"}}]}`},
+		{"/batch/", `{"api_key":"k","batch":[{"event":"$create_alias","distinct_id":"ann-1","properties":{"alias":"phone"}}]}`},
+		{"/2/httpapi", `{"api_key":"k","events":[{"event_type":"view","user_id":"ann-1","device_id":"phone"}]}`},
+		{"/track", `[{"event":"view","properties":{"token":"k","distinct_id":"ann-1","$user_id":"ann-1","$device_id":"phone"}}]`},
+		{"/com.snowplowanalytics.snowplow/tp2", `{"schema":"iglu:com.snowplowanalytics.snowplow/payload_data/jsonschema/1-0-4",
+			"data":[{"e":"pv","p":"web","tv":"js","uid":"ann-1","duid":"phone"}]}`},
+	} {
+		for _, action := range []string{"drop", "strip"} {
+			n := start(t, server.Options{}, nil)
+			put := func(path, body string) { require.Equal(t, 200, n.do("PUT", path, []byte(body)).status) }
+			put("/api/policy", `{"consent":{"default":"analytics","action":"`+action+`"}}`)
+			put("/api/users/ann-1/consent", `{"purposes":{"analytics":true}}`)
+			for _, granted := range []bool{false, true} {
+				put("/api/users/phone/consent?id=anonymous", `{"purposes":{"analytics":`+strconv.FormatBool(granted)+`}}`)
+				require.Equal(t, 200, n.post(call[0], call[1]).status, call)
+				user := string(n.do("GET", "/api/users/ann-1", nil).body)
+				require.Equal(t, granted, strings.Contains(user, "phone"), "%s, %s: %s", action, call, user)
+				require.Contains(t, user, `"analytics":true`)
+			}
+		}
+	}
 }

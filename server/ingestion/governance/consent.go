@@ -1,7 +1,6 @@
 package governance
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -44,10 +43,6 @@ const (
 	maxPurposeBytes = 64  // length of its name
 	maxConsentRules = 500 // event names or properties in a policy
 )
-
-func (c *ConsentPolicy) empty() bool {
-	return c.Default == "" && len(c.Events) == 0 && len(c.Properties) == 0
-}
 
 func checkPurpose(name string) error {
 	if name == "" || len(name) > maxPurposeBytes {
@@ -116,7 +111,7 @@ type consentPath struct {
 }
 
 func newConsentRules(c *ConsentPolicy) *consentRules {
-	if c.empty() {
+	if c.Default == "" && len(c.Events) == 0 && len(c.Properties) == 0 {
 		return nil
 	}
 	r := &consentRules{
@@ -142,34 +137,66 @@ type sentConsent interface {
 	consent(p *purpose) (granted, known bool)
 }
 
-// granted reports whether data of a person may be used for a purpose. A denial always counts, wherever
+// need returns the purpose of an event name, or nil if it needs no consent.
+func (r *consentRules) need(name string) *purpose {
+	if need, named := r.events[name]; named {
+		return need
+	}
+	return r.otherwise
+}
+
+// answers is all that is known about the consent for an event or identify call.
+type answers struct {
+	stored engine.Consent
+	sent   sentConsent
+	// assumed is the answer if there is none.
+	assumed bool
+}
+
+// answers looks up the stored consent. collected means that a collector has checked what was sent, so only a denial counts.
+func (p *Pipeline) answers(r *consentRules, userID, anonymousID []byte, sent sentConsent, collected bool) answers {
+	a := answers{sent: sent, assumed: r.allow || collected}
+	if p.store != nil {
+		a.stored = p.store.DB.Consent(userID, anonymousID)
+	} else { // a collector does not know the links
+		a.stored.Links = len(userID) > 0 && len(anonymousID) > 0
+	}
+	return a
+}
+
+// grant reports whether data may be used for a purpose, which may be nil. A denial always counts, wherever
 // it comes from. Consent that was sent with the data counts if the store has no record.
-func (p *Pipeline) granted(userID, anonymousID []byte, sent sentConsent, r *consentRules, need *purpose) bool {
-	stored, isStored := p.storedConsent(userID, anonymousID, need.name)
-	if isStored && !stored {
+func (a *answers) grant(need *purpose) bool {
+	if need == nil {
+		return true
+	}
+	stored, isStored := a.stored.Person[need.name]
+	_, isSent := a.sent.consent(need)
+	if isStored && !stored || a.deviceDenies(need) {
 		return false
 	}
-	granted, isSent := sent.consent(need)
-	switch {
-	case isSent:
-		return granted
-	case isStored:
-		return stored
-	}
-	return r.allow
+	return isStored || isSent || a.assumed
 }
 
-func (w *worker) granted(d *event.Draft, r *consentRules, p *purpose) bool {
-	if d.Origin().Collected {
-		return w.pipeline.notWithdrawn(d.UserID(), d.AnonymousID(), p)
+// deviceDenies reports whether a denial was sent, or is stored for a device that has no user yet.
+func (a *answers) deviceDenies(need *purpose) bool {
+	if need == nil {
+		return false
 	}
-	return w.pipeline.granted(d.UserID(), d.AnonymousID(), draftConsent{d}, r, p)
+	stored, isStored := a.stored.Device[need.name]
+	sent, isSent := a.sent.consent(need)
+	return isStored && !stored || isSent && !sent
 }
 
-// notWithdrawn reports whether the store has no denial of a person. Everything else about consent was checked by a collector.
-func (p *Pipeline) notWithdrawn(userID, anonymousID []byte, need *purpose) bool {
-	granted, isStored := p.storedConsent(userID, anonymousID, need.name)
-	return granted || !isStored
+// forbidLink reports whether an event or call with a purpose would link a device against its will: the device has denied that
+// purpose, that of identify calls, or one that the user has granted, whose consent would then apply to its events.
+func (a *answers) forbidLink(r *consentRules, need *purpose) bool {
+	for name, granted := range a.stored.Device {
+		if !granted && a.stored.Person[name] {
+			return true
+		}
+	}
+	return a.stored.Links && (a.deviceDenies(need) || a.deviceDenies(r.need(identifyEvent)))
 }
 
 // draftConsent is the consent in an event.
@@ -256,49 +283,35 @@ const identifyEvent = "$identify"
 
 // GovernIdentify applies the consent policy to an identify call. It is an ingest.IdentifyGovernor.
 func (p *Pipeline) GovernIdentify(call *event.Identify) (withheld []string, rej *event.Reject) {
-	rules := p.current().consent
-	if rules == nil {
-		return nil, nil
-	}
-	sent := readConsent(call.Context)
-	return rules.governIdentify(call, func(need *purpose) bool {
-		return p.granted(call.UserID, call.AnonymousID, sent, rules, need)
-	})
+	return p.governIdentify(call, false)
 }
 
 // GovernCollectedIdentify is GovernIdentify for a call that a collector has checked.
 func (p *Pipeline) GovernCollectedIdentify(call *event.Identify) (withheld []string, rej *event.Reject) {
+	return p.governIdentify(call, true)
+}
+
+func (p *Pipeline) governIdentify(call *event.Identify, collected bool) (withheld []string, rej *event.Reject) {
 	rules := p.current().consent
 	if rules == nil {
 		return nil, nil
 	}
-	return rules.governIdentify(call, func(need *purpose) bool {
-		return p.notWithdrawn(call.UserID, call.AnonymousID, need)
-	})
-}
-
-func (rules *consentRules) governIdentify(call *event.Identify, hasGranted func(*purpose) bool) (withheld []string, rej *event.Reject) {
-	name := identifyEvent
-	if len(call.Event) > 0 {
-		if sent, err := jsontext.AppendUnquote(nil, call.Event); err == nil {
-			name = string(sent)
-		}
+	need := rules.need(identifyEvent)
+	if name, err := jsontext.AppendUnquote(nil, call.Event); err == nil {
+		need = rules.need(string(name))
 	}
-	granted := func(need *purpose) bool { return need == nil || hasGranted(need) }
-	need, named := rules.events[name]
-	if !named {
-		need = rules.otherwise
-	}
-	switch {
-	case granted(need):
-	case rules.strip:
-		return []string{""}, nil // stores the ids, as for events
-	default:
+	a := p.answers(rules, call.UserID, call.AnonymousID, readConsent(call.Context), collected)
+	switch granted := a.grant(need); {
+	case !granted && !rules.strip:
 		return nil, event.NoConsent()
+	case a.forbidLink(rules, need):
+		return nil, &event.Reject{Code: event.CodeNoConsent, Message: "the device has not consented to being linked to this user; nothing was stored"}
+	case !granted:
+		return []string{""}, nil // stores the ids, as for events
 	}
-	for i := range rules.traits {
-		if !granted(rules.traits[i].purpose) {
-			withheld = append(withheld, rules.traits[i].path)
+	for _, trait := range rules.traits {
+		if !a.grant(trait.purpose) {
+			withheld = append(withheld, trait.path)
 		}
 	}
 	return withheld, nil
@@ -321,15 +334,18 @@ const (
 
 // consent applies the consent policy to an event.
 func (w *worker) consent(d *event.Draft, r *consentRules) use {
-	need, named := r.events[string(d.Name())]
-	if !named {
-		need = r.otherwise
+	need := r.need(string(d.Name()))
+	a := w.pipeline.answers(r, d.UserID(), d.AnonymousID(), draftConsent{d}, d.Origin().Collected)
+	granted := a.grant(need)
+	if !granted && !r.strip {
+		w.count(&w.pipeline.Stats.Dropped)
+		return useNone
 	}
-	if need != nil && !w.granted(d, r, need) {
-		if !r.strip {
-			w.count(&w.pipeline.Stats.Dropped)
-			return useNone
-		}
+	if a.forbidLink(r, need) {
+		d.RemoveAnonymousID()
+		w.changed = append(w.changed, "anonymousId")
+	}
+	if !granted {
 		w.count(&w.pipeline.Stats.Stripped)
 		for i := range d.Len() {
 			d.Remove(i)
@@ -345,7 +361,7 @@ func (w *worker) consent(d *event.Draft, r *consentRules) use {
 			if d.Kind(k) == 0 || !isBelow(d.Path(k), x.path) {
 				continue
 			}
-			if first && w.granted(d, r, x.purpose) {
+			if first && a.grant(x.purpose) {
 				break
 			}
 			first, stripped = false, true
@@ -368,11 +384,11 @@ func (p *Pipeline) GetConsent(c *api.Request) (any, error) { return p.ConsentOf(
 
 // ConsentOf returns what a person has consented to, as the API shows it.
 func (p *Pipeline) ConsentOf(id string) (any, error) {
-	purposes, found := p.consentsOf(id)
+	number, found := p.store.DB.Identity().Find(id)
 	if !found {
 		return nil, api.Fail(http.StatusNotFound, "not_found", "unknown person %q", api.Quoted(id))
 	}
-	return map[string]any{"id": id, "purposes": purposes}, nil
+	return map[string]any{"id": id, "purposes": p.store.DB.ConsentOf(number)}, nil
 }
 
 // PutConsent replaces a person's consent: {"purposes":{"analytics":true}}. An unknown id is a
@@ -397,72 +413,20 @@ func (p *Pipeline) PutConsent(c *api.Request) (any, error) {
 		return nil, api.Fail(http.StatusBadRequest, event.CodeBadPerson, "the id has %d bytes; it must have 1 to %d",
 			len(c.Name), c.Limits.PersonIDBytes)
 	}
-	anonymous := false
-	switch kind := c.Arg("id"); kind {
-	case "", "user":
-	case "anonymous":
-		anonymous = true
+	call := person.IdentifyCall{Time: c.Now.UnixMicro(), Traits: person.ConsentLeaves(body.Purposes)}
+	asUser, asAnonymous := p.store.DB.KnowsID([]byte(c.Name))
+	switch kind := c.Arg("id"); {
+	case kind != "" && kind != "user" && kind != "anonymous":
+		return nil, api.Fail(http.StatusBadRequest, "bad_argument", "id must be user or anonymous, not %q", api.Quoted(kind))
+	case kind == "anonymous" || asAnonymous && !asUser:
+		call.AnonymousID = []byte(c.Name)
 	default:
-		return nil, api.Fail(http.StatusBadRequest, "bad_argument", "id must be user or anonymous, not %q",
-			api.Quoted(kind))
+		call.UserID = []byte(c.Name)
 	}
-	var err error
-	c.Index, err = p.setConsent(c.Context, c.Name, anonymous, c.Now.UnixMicro(), body.Purposes)
+	result, index, err := p.store.Propose(c.Context, engine.IdentifyEntry(call))
+	if err == nil && result.Identify[0].Refused == engine.PersonLimit {
+		return nil, api.ErrPersonLimit
+	}
+	c.Index = index
 	return map[string]any{"id": c.Name, "purposes": body.Purposes}, err
-}
-
-func (p *Pipeline) setConsent(ctx context.Context, id string, anonymous bool, received int64,
-	purposes map[string]bool,
-) (index uint64, err error) {
-	call := person.IdentifyCall{UserID: []byte(id), Time: received}
-	if anonymous || isOnlyAnonymous(p.store.DB.Identity(), id) {
-		call = person.IdentifyCall{AnonymousID: []byte(id), Time: received}
-	}
-	for name, granted := range purposes {
-		call.Traits = append(call.Traits, event.Leaf{
-			Path: batch.JoinPath(person.ConsentTrait, name),
-			Kind: batch.KindBool, Bool: granted,
-		})
-	}
-	slices.SortFunc(call.Traits, func(a, b event.Leaf) int { return strings.Compare(a.Path, b.Path) })
-	if len(call.Traits) == 0 { // removes the consent
-		call.Traits = []event.Leaf{{Path: person.ConsentTrait, Kind: batch.KindJSON, Text: []byte("{}")}}
-	}
-	_, index, err = p.store.Propose(ctx, engine.IdentifyEntry(call))
-	return index, err
-}
-
-// isOnlyAnonymous reports whether an ID is known as an anonymousId, but not as a userId.
-func isOnlyAnonymous(identity *engine.Identity, id string) bool {
-	const all = 1 << 20
-	number, ok := identity.Find(id)
-	if !ok {
-		return false
-	}
-	userID, anonymousIDs := identity.IDs(number, all)
-	return string(userID) != id && slices.ContainsFunc(anonymousIDs, func(a []byte) bool { return string(a) == id })
-}
-
-func (p *Pipeline) storedConsent(userID, anonymousID []byte, purpose string) (granted, known bool) {
-	if p.store == nil {
-		return false, false
-	}
-	return p.store.DB.Consent(userID, anonymousID, batch.JoinPath(person.ConsentTrait, purpose))
-}
-
-func (p *Pipeline) consentsOf(id string) (purposes map[string]bool, found bool) {
-	identity := p.store.DB.Identity()
-	number, ok := identity.Find(id)
-	if !ok {
-		return nil, false
-	}
-	unescape := strings.NewReplacer(`\.`, ".", `\\`, `\`)
-	purposes = map[string]bool{}
-	for _, trait := range identity.Traits(number) {
-		name, isConsent := strings.CutPrefix(trait.Path, person.ConsentTrait+".")
-		if isConsent && trait.Kind == batch.KindBool {
-			purposes[unescape.Replace(name)] = trait.Bool
-		}
-	}
-	return purposes, true
 }

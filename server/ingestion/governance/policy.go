@@ -29,7 +29,12 @@ type Policy struct {
 	Consent ConsentPolicy   `json:"consent"`
 	// DeadLetters limits the dead letters.
 	DeadLetters DeadLetterPolicy `json:"letters"`
+	// SharedAccounts are userIds that may link more than person.MaxPlausibleDevices.
+	SharedAccounts []string `json:"sharedAccounts,omitempty"`
 }
+
+// maxSharedAccountBytes limits Policy.SharedAccounts, with a byte between them. Every log entry of events carries them.
+const maxSharedAccountBytes = 16 << 10
 
 // DeadLetterPolicy says how long dead letters are kept. The oldest are deleted first.
 type DeadLetterPolicy struct {
@@ -110,6 +115,9 @@ func (p *Policy) check() error {
 		l.MaxDays > maxDeadLetterDays {
 		return fmt.Errorf("letters.maxBytes must be %d to %d, letters.maxDays 1 to %d", minDeadLetterBytes,
 			deadletter.MaxBytes, maxDeadLetterDays)
+	}
+	if size := len(strings.Join(p.SharedAccounts, ",")); size > maxSharedAccountBytes {
+		return fmt.Errorf("sharedAccounts has %d bytes, the limit is %d", size, maxSharedAccountBytes)
 	}
 	if err := p.Consent.check(); err != nil {
 		return err

@@ -25,10 +25,13 @@ func (p *Pipeline) getQuality(c *api.Request) (any, error) {
 		return nil, err
 	}
 	report := p.board.Report(QualityFilter{Event: c.Arg("event"), Source: c.Arg("source"), Hours: hours, Points: c.Arg("points") == "1"}, c.Now)
-	shared := p.store.DB.SharedUsers()
+	shared := p.SharedUsers()
 	report.SharedUsers = append([]person.SharedUser{}, shared[:min(len(shared), maxSharedUsers)]...)
 	return report, nil
 }
+
+// SharedUsers returns the userIds that have too many devices to link more.
+func (p *Pipeline) SharedUsers() []person.SharedUser { return p.store.DB.SharedUsers(p.store.Guard()) }
 
 // maxSharedUsers is how many shared userIds a response lists.
 const maxSharedUsers = 100

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"spoor/engine/erasure"
+	"spoor/engine/person"
 	"spoor/engine/schema"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
@@ -44,6 +45,7 @@ func (p *Pipeline) Rules() []docstore.Document {
 // Register adds the API and the expiry of dead letters to a server. send stores dead letters again.
 func (p *Pipeline) Register(env *platform.Env, exporter export.Exporter, send Resend) {
 	p.store, p.exporter = env.Store, exporter
+	p.store.Guard = func() *person.Guard { return &person.Guard{SharedAccounts: p.current().policy.SharedAccounts} }
 	replayDeadLetters := func(r *api.Request) (any, error) { return p.ReplayDeadLetters(r, send) }
 	env.HTTP.Add([]httpd.Route{
 		{Method: "GET", Path: "/api/users/*/consent", Name: "consent", Key: auth.Read, Param: httpd.PersonID, Audit: "user.view_consent", JSON: p.GetConsent},

@@ -75,16 +75,17 @@ func (r *Result) reset() {
 }
 
 // AddIdentified counts identify calls that were committed at a log entry. positions are their places in
-// the body; refused are the indexes in positions of those that were rejected because of why.
-func (r *Result) AddIdentified(positions, refused []int, why *event.Reject, index uint64) {
-	r.Identified += len(positions) - len(refused)
+// the body. refused returns why a call was rejected, or nil.
+func (r *Result) AddIdentified(positions []int, refused func(call int) *event.Reject, index uint64) {
 	r.Index = max(r.Index, index)
-	for _, i := range refused {
-		r.Rejected = append(r.Rejected, Rejection{Index: positions[i], Code: why.Code, Message: why.Message})
+	for i, position := range positions {
+		if why := refused(i); why != nil {
+			r.Rejected = append(r.Rejected, Rejection{Index: position, Code: why.Code, Message: why.Message})
+		} else {
+			r.Identified++
+		}
 	}
-	if len(refused) > 0 {
-		r.sortRejected()
-	}
+	r.sortRejected()
 }
 
 func (r *Result) sortRejected() {

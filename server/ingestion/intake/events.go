@@ -7,8 +7,10 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"spoor/engine"
 	"spoor/engine/deadletter"
 	"spoor/engine/event"
+	"spoor/engine/person"
 	"spoor/server/core/api"
 	"spoor/server/core/httpd"
 	"spoor/server/core/tasks"
@@ -109,7 +111,7 @@ func (in *Intake) Store(r *ingest.Request, data []byte) error {
 	for errors.Is(err, ingest.ErrRetryInOrder) {
 		err = identify.FirstLinks(func(e *ingest.IdentifyEntry) error {
 			return in.RetryWhileBusy(func() error {
-				_, _, err := in.identifyAll(e) // rejected calls are reported below
+				_, _, err := in.commitCalls(e.Calls) // rejected calls are reported below
 				return err
 			})
 		})
@@ -122,9 +124,9 @@ func (in *Intake) Store(r *ingest.Request, data []byte) error {
 	}
 	err = identify.All(func(e *ingest.IdentifyEntry) error {
 		return in.RetryWhileBusy(func() error {
-			erased, index, err := in.identifyAll(e)
+			results, index, err := in.commitCalls(e.Calls)
 			if err == nil {
-				r.Result.AddIdentified(e.Index, erased, rejectErased, index)
+				r.Result.AddIdentified(e.Index, func(call int) *event.Reject { return rejections[results[call].Refused] }, index)
 			}
 			return err
 		})
@@ -138,11 +140,11 @@ func (in *Intake) Store(r *ingest.Request, data []byte) error {
 	return err
 }
 
-// identifyAll commits the calls of an entry. erased holds the positions in it of calls about deleted persons.
-func (in *Intake) identifyAll(e *ingest.IdentifyEntry) (erased []int, index uint64, err error) {
+// commitCalls commits identify calls as one log entry.
+func (in *Intake) commitCalls(calls []person.IdentifyCall) (results []engine.IdentifyResult, index uint64, err error) {
 	wait, cancel := in.env.HTTP.CommitContext()
 	defer cancel()
-	return in.log.IdentifyAll(wait, e.Calls)
+	return in.log.Identify(wait, calls)
 }
 
 // Report updates the metrics and the rate of the key, and sets the response headers. A write key

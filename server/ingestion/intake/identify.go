@@ -3,10 +3,12 @@ package intake
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
+	"spoor/engine"
 	"spoor/engine/event"
 	"spoor/engine/person"
 	"spoor/server/analytics/persons"
@@ -97,12 +99,16 @@ func (in *Intake) identify(ctx *fasthttp.RequestCtx, to httpd.Target,
 	if err != nil {
 		return err
 	}
-	wait, cancel := in.env.HTTP.CommitContext()
-	defer cancel()
-	linked, leftOut, index, err := in.log.Identify(wait, &call)
-	if err != nil {
+	results, index, err := in.commitCalls([]person.IdentifyCall{call})
+	switch {
+	case err != nil:
 		return err
+	case results[0].Refused == engine.ErasedPerson:
+		return api.ErrErased
+	case results[0].Refused == engine.PersonLimit:
+		return api.ErrPersonLimit
 	}
+	linked, leftOut := results[0].Linked, results[0].LeftOut
 	response := identifyResponse{Stored: len(call.Traits) > 0}
 	if httpd.CallerOf(ctx).AppendsOnly() || in.env.Store == nil { // a write key must not find out whose id this is, and a collector does not know
 		response.Stored = true
@@ -113,11 +119,6 @@ func (in *Intake) identify(ctx *fasthttp.RequestCtx, to httpd.Target,
 	if call.UserID != nil && call.AnonymousID != nil {
 		response.Linked = &linked
 		p, _ := persons.Find(in.env.Store.DB, anonymousID)
-		if p.UserID != nil && len(p.AnonymousIDs) > person.MaxPlausibleDevices {
-			response.Warnings = append(response.Warnings, fmt.Sprintf(
-				"%q is linked to more than %d devices. If it doesn't identify a single person, separate them with spoor person unlink",
-				api.Quoted(*p.UserID), person.MaxPlausibleDevices))
-		}
 		if p.UserID != nil && *p.UserID == anonymousID {
 			response.Warnings = append(response.Warnings,
 				fmt.Sprintf("%q is also a userId. Events with this userId stay with that user; two users are never merged", api.Quoted(anonymousID)))
@@ -137,6 +138,11 @@ func (in *Intake) identify(ctx *fasthttp.RequestCtx, to httpd.Target,
 
 // whyNotLinked returns the warning for a call whose ids were not linked.
 func (in *Intake) whyNotLinked(userID, anonymousID string) string {
+	isUser := func(shared person.SharedUser) bool { return shared.UserID == userID }
+	if slices.ContainsFunc(in.Governance.SharedUsers(), isUser) {
+		return fmt.Sprintf("%q has more than %d devices and links no more. If it identifies nobody, run spoor person unlink; "+
+			"if it is a shared account, add it to sharedAccounts in the policy", api.Quoted(userID), person.MaxPlausibleDevices)
+	}
 	if p, _ := persons.Find(in.env.Store.DB, anonymousID); p.UserID == nil {
 		return fmt.Sprintf("%q was separated from its devices and links nothing. To undo this, run spoor erase allow",
 			api.Quoted(userID))

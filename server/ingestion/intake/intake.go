@@ -84,7 +84,7 @@ func Register(env *platform.Env, log Log, opts Options) *Intake {
 		{Method: "GET", Path: CollectorSettingsPath, Name: "collector_settings", Key: auth.Collect, Node: httpd.LeaderNode, HTTP: in.getCollectorSettings},
 		{Method: "GET", Path: "/api/sources", Name: "sources", Key: auth.Read, Node: httpd.ThisNode, HTTP: in.getSources},
 	})
-	env.HTTP.AddGauges(map[string]func() float64{"spoor_shared_user_ids": func() float64 { return float64(len(env.Store.DB.SharedUsers())) }})
+	env.HTTP.AddGauges(map[string]func() float64{"spoor_shared_user_ids": func() float64 { return float64(len(rules.SharedUsers())) }})
 	env.OnErasure(in.refusals.clear)
 	return in
 }

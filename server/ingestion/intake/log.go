@@ -22,12 +22,8 @@ import (
 // Log makes events and identify calls durable: in the log of a server, or in the topic of a collector.
 type Log interface {
 	ingest.Log
-	// Identify commits one call. linked is false if the anonymousId belongs to another user. leftOut names the traits that exceed
-	// the limits of a person or of the store.
-	Identify(ctx context.Context, call *person.IdentifyCall) (linked bool, leftOut []string, index uint64, err error)
-	// IdentifyAll commits calls as one log entry, at most person.MaxCalls. erased holds the positions of calls that were ignored
-	// because the person was deleted.
-	IdentifyAll(ctx context.Context, calls []person.IdentifyCall) (erased []int, index uint64, err error)
+	// Identify commits calls as one log entry, at most person.MaxIdentifyCalls, and returns a result for each.
+	Identify(ctx context.Context, calls []person.IdentifyCall) (results []engine.IdentifyResult, index uint64, err error)
 }
 
 // StoreLog is the Log of a server.
@@ -39,12 +35,9 @@ type StoreLog struct {
 // NewStoreLog returns the Log of a node.
 func NewStoreLog(s *store.Store) *StoreLog { return &StoreLog{store: s} }
 
-// rejectErased is the rejection of an event or identify call about a deleted person.
-var rejectErased = &event.Reject{Code: api.ErrErased.Code, Message: api.ErrErased.Message}
-
 // EventsEntry implements ingest.Log.
 func (l *StoreLog) EventsEntry(dst []byte, events *batch.Batch) []byte {
-	return engine.EventsEntry(dst, events)
+	return engine.EventsEntry(l.store.AppendGuard(dst), events)
 }
 
 // CommitEvents implements ingest.Log.
@@ -109,9 +102,10 @@ func (l *StoreLog) commitEvents(
 	return v, index, err
 }
 
-// rejections are the rejections that clients get for events that the engine refuses.
+// rejections are the rejections that clients get for events and identify calls that the engine refuses.
 var rejections = [...]*event.Reject{
-	engine.ErasedPerson: rejectErased,
+	engine.ErasedPerson: {Code: api.ErrErased.Code, Message: api.ErrErased.Message},
+	engine.PersonLimit:  {Code: api.ErrPersonLimit.Code, Message: api.ErrPersonLimit.Message},
 	engine.TooOld: {
 		Code:    governance.CodeTooOld,
 		Message: "the event is older than the eventIds that are still known, so it may be stored already; it was kept as a dead letter",
@@ -123,13 +117,16 @@ var rejections = [...]*event.Reject{
 	engine.ExpiredEvent: {Code: "expired", Message: "the event is older than its retention period"},
 }
 
-// deadLettersOf returns the dead letters of events that the engine refused because of their time. Usually such
-// events become dead letters before they reach the log; these were overtaken by the clock. It returns nil
-// if there are none.
+// deadLetterPaths has the refusals whose events are kept, and the field at fault. Usually an event with such a time becomes a dead
+// letter before it reaches the log; these were overtaken by the clock.
+var deadLetterPaths = map[engine.Refusal]string{engine.TooOld: "timestamp", engine.TooFarAhead: "timestamp", engine.PersonLimit: ""}
+
+// deadLettersOf returns the dead letters of events that the engine refused, or nil if there are none.
 func deadLettersOf(entry []byte, refused []engine.Refusal) (deadLetters []*deadletter.Letter, err error) {
 	var events *batch.Batch
 	for row, reason := range refused {
-		if reason != engine.TooOld && reason != engine.TooFarAhead {
+		path, isKept := deadLetterPaths[reason]
+		if !isKept {
 			continue
 		}
 		if events == nil {
@@ -147,7 +144,7 @@ func deadLettersOf(entry []byte, refused []engine.Refusal) (deadLetters []*deadl
 			Source:   source,
 			Reason:   rejections[reason].Code,
 			Message:  rejections[reason].Message,
-			Path:     "timestamp",
+			Path:     path,
 			Received: events.ReceivedAt,
 			Event:    event.AppendJSON(nil, e),
 		}
@@ -163,54 +160,34 @@ func (l *StoreLog) CommitDeadLetters(ctx context.Context, bounds deadletter.Boun
 	return index, err
 }
 
-// Identify implements Log.
-func (l *StoreLog) Identify(ctx context.Context, call *person.IdentifyCall) (linked bool, leftOut []string, index uint64,
-	err error,
-) {
-	kept, leftOut := withoutReserved(call)
-	result, index, err := l.store.Propose(ctx, engine.IdentifyEntry(kept))
-	if err != nil {
-		return false, nil, 0, err
-	}
-	applied := result.Identify
-	if len(applied) != 1 {
-		return false, nil, 0, fmt.Errorf("apply an identify call: got %d results", len(applied))
-	}
-	if applied[0].Refused {
-		return false, nil, 0, api.ErrErased
-	}
-	return applied[0].Linked, append(leftOut, applied[0].LeftOut...), index, nil
-}
-
-// IdentifyAll implements Log. It ignores consent, which only SetConsent may change.
-func (l *StoreLog) IdentifyAll(ctx context.Context,
-	calls []person.IdentifyCall,
-) (erased []int, index uint64, err error) {
+// Identify implements Log. It leaves out consent and assignments.
+func (l *StoreLog) Identify(ctx context.Context, calls []person.IdentifyCall) (results []engine.IdentifyResult, index uint64, err error) {
 	kept := make([]person.IdentifyCall, len(calls))
+	reserved := make([][]string, len(calls))
 	for i := range calls {
-		kept[i], _ = withoutReserved(&calls[i])
+		kept[i], reserved[i] = withoutReserved(&calls[i])
 	}
-	return l.RestorePersons(ctx, kept)
+	results, index, err = l.commitCalls(ctx, l.store.AppendGuard(nil), kept)
+	for i := range results {
+		results[i].LeftOut = append(reserved[i], results[i].LeftOut...)
+	}
+	return results, index, err
 }
 
-// RestorePersons is like IdentifyAll, but also restores consent.
-func (l *StoreLog) RestorePersons(ctx context.Context,
-	calls []person.IdentifyCall,
-) (erased []int, index uint64, err error) {
-	result, index, err := l.store.Propose(ctx, engine.IdentifyEntry(calls...))
+// RestorePersons is like Identify, but also restores consent, and links any number of devices.
+func (l *StoreLog) RestorePersons(ctx context.Context, calls []person.IdentifyCall) (results []engine.IdentifyResult, index uint64, err error) {
+	return l.commitCalls(ctx, nil, calls)
+}
+
+func (l *StoreLog) commitCalls(ctx context.Context, guard []byte, calls []person.IdentifyCall) ([]engine.IdentifyResult, uint64, error) {
+	result, index, err := l.store.Propose(ctx, append(guard, engine.IdentifyEntry(calls...)...))
 	if err != nil {
 		return nil, 0, err
 	}
-	applied := result.Identify
-	if len(applied) != len(calls) {
-		return nil, 0, fmt.Errorf("apply %d identify calls: got %d results", len(calls), len(applied))
+	if len(result.Identify) != len(calls) {
+		return nil, 0, fmt.Errorf("apply %d identify calls: got %d results", len(calls), len(result.Identify))
 	}
-	for i := range applied {
-		if applied[i].Refused {
-			erased = append(erased, i)
-		}
-	}
-	return erased, index, nil
+	return result.Identify, index, nil
 }
 
 // withoutReserved removes the traits from a call that only SetConsent and Assign may set.

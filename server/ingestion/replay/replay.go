@@ -8,11 +8,13 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/go-json-experiment/json"
 
+	"spoor/engine"
 	"spoor/engine/event"
 	"spoor/engine/person"
 	"spoor/segment/batch"
@@ -30,7 +32,7 @@ type Log interface {
 	// RestoreEvents stores events with the receivedAt that they have.
 	RestoreEvents(ctx context.Context, entry []byte) (v ingest.Verdicts, index uint64, err error)
 	// RestorePersons links ids and sets traits, including consent.
-	RestorePersons(ctx context.Context, calls []person.IdentifyCall) (erased []int, index uint64, err error)
+	RestorePersons(ctx context.Context, calls []person.IdentifyCall) (results []engine.IdentifyResult, index uint64, err error)
 }
 
 const (
@@ -220,7 +222,10 @@ func (a *API) Persons(c *api.Request) (any, error) {
 		if len(calls) == 0 {
 			return nil
 		}
-		_, index, err := a.log.RestorePersons(c.Context, calls) // calls for deleted persons are ignored
+		results, index, err := a.log.RestorePersons(c.Context, calls) // calls for deleted persons are ignored
+		if slices.ContainsFunc(results, func(r engine.IdentifyResult) bool { return r.Refused == engine.PersonLimit }) {
+			return api.ErrPersonLimit
+		}
 		c.Index = index
 		answer.Accepted += len(calls)
 		calls, size = calls[:0], 0

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/engine"
 	"spoor/engine/event"
 	"spoor/engine/person"
 	"spoor/segment/batch"
@@ -56,7 +57,7 @@ func (l *log) RestoreEvents(_ context.Context, entry []byte) (v ingest.Verdicts,
 	return v, 7, nil
 }
 
-func (l *log) RestorePersons(_ context.Context, calls []person.IdentifyCall) ([]int, uint64, error) {
+func (l *log) RestorePersons(_ context.Context, calls []person.IdentifyCall) ([]engine.IdentifyResult, uint64, error) {
 	for _, c := range calls {
 		l.calls = append(l.calls, fmt.Sprintf("%s %s %d traits at %d", c.UserID, c.AnonymousID, len(c.Traits), c.Time))
 	}
