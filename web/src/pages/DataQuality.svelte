@@ -110,7 +110,7 @@
     {#if report.value.sharedUsers?.length}
       <Card
         title="Shared user IDs"
-        hint="An ID with more than 100 devices is probably not one person, but a placeholder such as “test”. Separate the devices with spoor person unlink ID."
+        hint="An ID with more than 100 devices is probably a placeholder such as “test”, so it links no more devices. Separate its devices with spoor person unlink ID, or add a real account to sharedAccounts in the policy."
       >
         <DataTable
           label="Shared user IDs"
