@@ -118,7 +118,7 @@ func (x *Graph) Regrouped(u *Unlinked, old, userRef, anonRef uint32) (person uin
 	return u.Next, false
 }
 
-// Relink allows a link that Unlink has pair; identify calls do that for a single device. The caller
+// Relink allows a link that Unlink has separated; identify calls do that for a single device. The caller
 // holds the lock.
 func (x *Graph) Relink(userID, anonymousID []byte) {
 	user, _ := lookUp(x.users, userID)
