@@ -6,6 +6,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -275,50 +276,20 @@ func (d *apiDocument) typeOf(schema *yaml.Node) string {
 	return kind.Value
 }
 
-func metricsReference() string {
-	var out strings.Builder
-	out.WriteString("# Metrics\n\n`GET /metrics` returns these in the Prometheus text format. It needs a read key. " +
-		"The Go runtime adds `go_*` and `process_*`.\n\n[Monitoring](../operate/monitoring.md) says which ones to watch first.\n\n")
-	for _, group := range api.DocumentedMetrics {
-		var rows [][]string
-		for _, m := range group.Metrics {
-			name := "`" + m.Name + "`"
-			if m.Labels != "" {
-				name = "`" + m.Name + "{" + m.Labels + "}`"
-			}
-			rows = append(rows, []string{name, m.Type, m.Help, m.Alert})
-		}
-		out.WriteString("## " + group.Title + "\n\n" + markdownTable([]string{"Metric", "Type", "Meaning", "Alert when"}, rows))
+// documentedIn returns the names in the first column of the tables of a page in docs/reference.
+func documentedIn(t *testing.T, page string) map[string]bool {
+	content, err := os.ReadFile(filepath.Join("..", "..", "docs", "reference", page))
+	require.NoError(t, err)
+	documented := map[string]bool{}
+	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)").FindAllStringSubmatch(string(content), -1) {
+		require.False(t, documented[row[1]], "%s is documented twice", row[1])
+		documented[row[1]] = true
 	}
-	return out.String()
-}
-
-func errorsReference() string {
-	var out strings.Builder
-	out.WriteString("# Error codes\n\nAn error has a code for programs and a message for people:\n\n```json\n" +
-		`{"error":{"code":"unauthorized","message":"..."}}` + "\n```\n\nCodes do not change between releases; messages do.\n\n")
-	for _, group := range api.DocumentedErrors {
-		out.WriteString("## " + group.Title + "\n\n")
-		if group.Intro != "" {
-			out.WriteString(group.Intro + "\n\n")
-		}
-		var rows [][]string
-		for _, e := range group.Codes {
-			rows = append(rows, []string{"`" + e.Code + "`", e.Status, e.Help})
-		}
-		out.WriteString(markdownTable([]string{"Code", "HTTP status", "Meaning"}, rows))
-	}
-	return out.String()
+	return documented
 }
 
 func TestEveryMetricIsDocumented(t *testing.T) {
-	documented := map[string]bool{}
-	for _, group := range api.DocumentedMetrics {
-		for _, m := range group.Metrics {
-			require.False(t, documented[m.Name], "%s is documented twice", m.Name)
-			documented[m.Name] = true
-		}
-	}
+	documented := documentedIn(t, "metrics.md")
 	name := regexp.MustCompile(`(?m)^spoor_[a-z]+(_[a-z]+)*`)
 	notMetrics := []string{"spoor_session", "spoor_test", "spoor_events", "spoor_persons"} // a cookie, an event, views in Spark
 	found := map[string]bool{}
@@ -331,24 +302,18 @@ func TestEveryMetricIsDocumented(t *testing.T) {
 			}
 		}
 	})
-	require.Equal(t, documented, found, "document each metric in DocumentedMetrics")
+	require.Equal(t, documented, found, "document each metric in docs/reference/metrics.md")
 }
 
 func TestEveryErrorCodeIsDocumented(t *testing.T) {
-	documented := map[string]bool{}
-	for _, group := range api.DocumentedErrors {
-		for _, e := range group.Codes {
-			require.False(t, documented[e.Code], "%s is documented twice", e.Code)
-			documented[e.Code] = true
-		}
-	}
+	documented := documentedIn(t, "errors.md")
 	code := regexp.MustCompile(`^[a-z]+(_[a-z0-9]+)*$`)
 	failing := regexp.MustCompile(`^(fail|Fail|failf|reject|Refuse|appendError)$`)
 	internal := []string{"enough", "query_too_large"} // never sent to a client
 	literals := map[string]bool{}
 	check := func(n ast.Node) {
 		if text, ok := stringLiteral(n); ok && code.MatchString(text) && !slices.Contains(internal, text) {
-			require.True(t, documented[text], "document the error code %q in DocumentedErrors", text)
+			require.True(t, documented[text], "document the error code %q in docs/reference/errors.md", text)
 		}
 	}
 	inspectSource(t, func(n ast.Node) {
@@ -374,7 +339,7 @@ func TestEveryErrorCodeIsDocumented(t *testing.T) {
 	}
 }
 
-// inspectSource visits the program's own code in server and engine, without tests and without the tables that document it.
+// inspectSource visits the program's own code in server and engine, without tests.
 func inspectSource(t *testing.T, visit func(ast.Node)) {
 	t.Helper()
 	files := token.NewFileSet()
@@ -389,7 +354,7 @@ func inspectSource(t *testing.T, visit func(ast.Node)) {
 				}
 				return nil
 			}
-			if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, "_reference.go") {
+			if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return nil
 			}
 			file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)

@@ -12,7 +12,7 @@ import (
 // Failure is a response other than 200.
 type Failure struct {
 	Status     int
-	Code       string // for programs, see DocumentedErrors
+	Code       string // for programs, see docs/reference/errors.md
 	Message    string // for people: what was wrong, where, and what to do
 	RetryAfter int    // in seconds; 0 for no such header
 	Close      bool   // the connection cannot be used again

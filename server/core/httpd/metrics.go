@@ -11,7 +11,7 @@ import (
 	"spoor/server/core/api"
 )
 
-// serverMetrics count requests. api.DocumentedMetrics describes them.
+// serverMetrics count requests. docs/reference/metrics.md describes them.
 type serverMetrics struct {
 	set          *metrics.Set
 	badRequests  *metrics.Counter

@@ -5,7 +5,7 @@ import (
 	"spoor/server/core/api"
 )
 
-// Gauges returns the metrics of the cluster. api.DocumentedMetrics describes them.
+// Gauges returns the metrics of the cluster. docs/reference/metrics.md describes them.
 func Gauges(c Cluster) map[string]func() float64 {
 	replicas := func() replicacheck.Counts {
 		if checked, ok := c.(interface{ Replicas() replicacheck.Counts }); ok {

@@ -45,7 +45,7 @@ type Intake struct {
 	arrivals sync.Map // of *arrival, by source
 }
 
-// counters count events by their outcome. api.DocumentedMetrics describes them.
+// counters count events by their outcome. docs/reference/metrics.md describes them.
 type counters struct {
 	accepted   *metrics.Counter
 	duplicates *metrics.Counter
