@@ -136,7 +136,9 @@ func TestQueriesFlagsAndSDKsAgreeOnEveryOperatorAndType(t *testing.T) {
 
 func TestARuleForSDKsIsRefusedIfTheyCouldDisagree(t *testing.T) {
 	check := func(where string, recompute bool) error {
-		return (&Flag{Name: "f", Rules: []Rule{{Where: where, Recompute: recompute}}}).check()
+		flag := &Flag{Name: "f", Rules: []Rule{{Where: where, Recompute: recompute}}}
+		require.NoError(t, flag.checkForSDKs(flag), "an earlier version has stored it, and it must be possible to disable it")
+		return flag.checkForSDKs(nil)
 	}
 	for _, where := range []string{`v >= "2026-03-15"`, `v exists`, `user in cohort "buyers"`, `v > 9 and w matches "(?i)a"`} {
 		require.ErrorContains(t, check(where, true), "turn recompute off", where)

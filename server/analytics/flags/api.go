@@ -97,7 +97,9 @@ func (f *Flags) Put(c *api.Request) (any, error) {
 	if err := flag.check(); err != nil {
 		return nil, err
 	}
-	return f.save(c, func(*Flag) (*Flag, error) { return flag, f.checkExperiments(flag) })
+	return f.save(c, func(current *Flag) (*Flag, error) {
+		return flag, cmp.Or(flag.checkForSDKs(current), f.checkExperiments(flag))
+	})
 }
 
 // checkExperiments returns an error if another flag has an experiment of the same name, whose people would be mixed.

@@ -8,7 +8,6 @@ package flags
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"regexp"
@@ -285,6 +284,22 @@ func (f *Flag) check() error {
 	return nil
 }
 
+// checkForSDKs refuses a new rule that is meant for SDKs if they could decide it differently. Rules that current has already are
+// left alone, so that a flag of an earlier version can still be disabled. current may be nil.
+func (f *Flag) checkForSDKs(current *Flag) error {
+	for i, r := range f.Rules {
+		isSame := func(old Rule) bool { return old.Recompute && old.Where == r.Where }
+		if !r.Recompute || current != nil && slices.ContainsFunc(current.Rules, isSame) {
+			continue
+		}
+		if where, err := readCondition(r.Where); err == nil && where.holds != nil && where.exported == nil {
+			return invalid("rule %d: with recompute, SDKs evaluate the rule by themselves, but they could decide this condition differently from the server: "+
+				"they cannot use cohorts, exists, missing or null, or order dates and other strings. Change the condition, or turn recompute off", i+1)
+		}
+	}
+	return nil
+}
+
 func (f *Flag) checkVariants() error {
 	if len(f.Variants) == 1 || len(f.Variants) > MaxVariants {
 		return invalid("a flag has 2 to %d variants; without any, it is on or off", MaxVariants)
@@ -337,13 +352,8 @@ func (f *Flag) checkRule(r *Rule) error {
 	if !api.IsLine(r.Name, 0, maxRuleNameBytes) || !api.IsLine(r.Unit, 0, maxNameBytes) {
 		return fmt.Errorf("name and unit must be short lines of text")
 	}
-	where, err := readCondition(r.Where)
-	if err != nil {
+	if _, err := readCondition(r.Where); err != nil {
 		return fmt.Errorf("where: %w", err)
-	}
-	if r.Recompute && where.holds != nil && where.exported == nil {
-		return errors.New("with recompute, SDKs evaluate the rule by themselves, but they could decide this condition differently from the server: " +
-			"they cannot use cohorts, exists, missing or null, or order dates and other strings. Change the condition, or turn recompute off")
 	}
 	if r.IsExperiment() {
 		return f.checkExperiment(r)
