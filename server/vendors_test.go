@@ -82,6 +82,8 @@ func TestTrustedProxiesNameTheClientInForwarded(t *testing.T) {
 			{proxy, []string{standard, "for=203.0.113.9, for=unknown"}},
 			{proxy, []string{standard, "for=203.0.113.9, proto=https"}},
 			{"192.0.2.1", []string{usual, "192.0.2.1", standard, "for=192.0.2.1"}},
+			{"192.0.2.1", []string{usual, "192.0.2.1", standard, "proto=https"}},
+			{"192.0.2.1", []string{usual, "192.0.2.1", standard, "junk"}},
 			{proxy, forged},
 		},
 		"x-forwarded-for": {{"192.0.2.1", forged}, {proxy, forged[2:]}},

@@ -39,7 +39,7 @@ func (s *Server) client(ctx *fasthttp.RequestCtx) hop {
 	switch {
 	case !hasUsual:
 		return standard
-	case !hasStandard || usual.address == standard.address:
+	case !hasStandard || usual.address == standard.address || standard.address == peer.address: // the last names no client
 		return usual
 	}
 	return peer
