@@ -55,14 +55,10 @@ func experimentTables(answer []byte) ([]Table, error) {
 	for i := range e.Guardrails {
 		tables = append(tables, e.Guardrails[i].table())
 	}
-	distribution := "p-value of an even distribution"
-	if e.Query.Experiment != nil && len(e.Query.Experiment.Split) > 0 {
-		distribution = "p-value of the distribution in `split`"
-	}
 	checks := Table{Columns: onlyFor(People, append(left("check"), right("result")...))}
 	checks.Rows = append(checks.Rows,
 		[]Cell{shown("users who saw several variants, left out"), e.Multiple.cell()},
-		[]Cell{shown(distribution), e.SRM.cell()})
+		[]Cell{shown("p-value of the sample ratio"), e.SRM.cell()})
 	return append(tables, checks), nil
 }
 

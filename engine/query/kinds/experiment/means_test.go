@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/engine/query/parser"
+	"spoor/engine/query/source"
 	"spoor/internal/race"
 )
 
@@ -215,6 +217,7 @@ func TestSampleRatioMatchesSciPy(t *testing.T) {
 		{[]int{90, 10, 0}, []float64{8, 1, 1}, 0.0036065631360157305},
 		{[]int{700, 200, 100}, []float64{7.5, 1.5, 1}, 4.539992976248486e-05},
 	} {
+		x := &plan{Source: &source.Source{Calendar: source.Calendar{Query: &parser.Query{Experiment: &parser.Experiment{}}}}}
 		var variants []Variant
 		var tallies []tally
 		var shares []string
@@ -225,6 +228,6 @@ func TestSampleRatioMatchesSciPy(t *testing.T) {
 			variants = append(variants, Variant{Name: fmt.Sprint(i)})
 			tallies = append(tallies, tally{Variant: fmt.Sprint(i), Users: users, Split: strings.Join(shares, ", ")})
 		}
-		require.InEpsilon(t, c.p, *new(plan).sampleRatio(variants, tallies), 1e-9)
+		require.InEpsilon(t, c.p, *x.sampleRatio(variants, tallies), 1e-9)
 	}
 }
