@@ -257,7 +257,7 @@ func (p *parser) by() {
 		} else if p.q.Kind == KindTrend {
 			f.Field = p.field()
 		} else {
-			f.Field = p.wholeField("`by` in a " + p.q.Kind.String() + " query")
+			f.Field = p.wholeField("`by` in this kind of query")
 		}
 		switch p.q.Kind {
 		case KindSessions, KindPaths:

@@ -41,7 +41,7 @@ func (q *Query) ComparedTimes(now time.Time) (from, to int64) {
 		d = distance{clock: max((days+slack)/Week, 1) * Week}
 	}
 	own = own.until(now.UnixMicro())
-	from, to = d.begin(own.From, loc), d.end(own.To, loc)
+	from, to = d.begin(own.From, loc), d.endOf(own, q.Every, loc)
 	_, exists := d.onClock(clockOf(own.From, loc))
 	if length := own.To - own.From; to <= from || !exists && to > from+length { // the clock skipped it, or the month lacks the day
 		to = from + length
@@ -131,7 +131,7 @@ func (t *Timeline) byDate() (d distance, ok bool) {
 	if _, exists := d.onClock(clockOf(own.From, t.loc)); !exists && monthsBetween(own.From, own.To-1, t.loc) == 0 {
 		return d, false // the other month has none of these dates
 	}
-	endsAlike := d.end(own.To, t.loc) == other.To
+	endsAlike := d.endOf(own, t.every, t.loc) == other.To
 	isSameLength := clockOf(own.To, t.loc)-clockOf(own.From, t.loc) == clockOf(other.To, t.loc)-clockOf(other.From, t.loc)
 	return d, d.months%12 == 0 || beginsMonth(own.From, t.loc) || t.every.FollowsCalendar() || endsAlike && !isSameLength
 }
@@ -226,12 +226,7 @@ func (t *Timeline) counterpart(period Span) Span {
 	case length == 0: // months
 		return Span{from, d.end(period.To, t.loc)}
 	case t.every.Unit == UnitDay || t.every.Unit == UnitWeek:
-		// It ends with the counterpart of its last day: February 28 is followed by March 1 in one year, and not in another.
-		last, exists := d.onClock(clockOf(period.To, t.loc) - 1)
-		if exists {
-			last++
-		}
-		return Span{from, resolve(last, t.loc)}
+		return Span{from, d.afterLastDay(period.To, t.loc)}
 	case !exists && length <= Day, length <= Hour && from+value.OffsetAt(from, t.loc) != clock: // a missing date, a skipped hour
 		return Span{from, from}
 	}
@@ -265,6 +260,24 @@ func (d distance) end(t int64, loc *time.Location) int64 {
 	}
 	clock, _ := d.onClock(clockOf(t, loc))
 	return resolve(clock, loc)
+}
+
+// endOf returns the end of a range the distance earlier. Whole months stay whole months. Other ranges keep their dates.
+func (d distance) endOf(own Span, every Interval, loc *time.Location) int64 {
+	if d.months == 0 || every.FollowsCalendar() || beginsMonth(own.From, loc) {
+		return d.end(own.To, loc)
+	}
+	return d.afterLastDay(own.To, loc)
+}
+
+// afterLastDay is end for a range of days, which ends with the counterpart of its last day: February 28 is followed by March 1
+// in one year, and not in another.
+func (d distance) afterLastDay(t int64, loc *time.Location) int64 {
+	last, exists := d.onClock(clockOf(t, loc) - 1)
+	if exists {
+		last++
+	}
+	return resolve(last, loc)
 }
 
 // begin is end for the beginning of a range. A day that the month lacks becomes its last day.
