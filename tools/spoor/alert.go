@@ -36,9 +36,9 @@ func describeCondition(c alerts.Condition) string {
 	case "above", "below":
 		return fmt.Sprintf("%s %g", c.Type, c.Value)
 	case "fall":
-		return fmt.Sprintf("%g%% less than a %s ago", 100*c.Value, cmp.Or(c.Compare, "week"))
+		return fmt.Sprintf("%.10g%% less than a %s ago", 100*c.Value, cmp.Or(c.Compare, "week"))
 	case "rise":
-		return fmt.Sprintf("%g%% more than a %s ago", 100*c.Value, cmp.Or(c.Compare, "week"))
+		return fmt.Sprintf("%.10g%% more than a %s ago", 100*c.Value, cmp.Or(c.Compare, "week"))
 	}
 	return c.Type
 }

@@ -35,10 +35,11 @@ const (
 type environment struct {
 	globals
 
-	Stdin  io.Reader
-	Stdout io.Writer
-	Stderr io.Writer
-	Getenv func(string) string
+	Stdin   io.Reader
+	Stdout  io.Writer
+	Stderr  io.Writer
+	Getenv  func(string) string
+	Environ []string // NAME=value
 
 	StdinTerminal  bool // a person can answer questions
 	StdoutTerminal bool
@@ -52,7 +53,7 @@ type environment struct {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	env := &environment{
-		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv,
+		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Environ: os.Environ(),
 		StdinTerminal:  term.IsTerminal(int(os.Stdin.Fd())),
 		StdoutTerminal: term.IsTerminal(int(os.Stdout.Fd())),
 		StderrTerminal: term.IsTerminal(int(os.Stderr.Fd())),
@@ -106,6 +107,7 @@ func run(ctx context.Context, env *environment, args []string) (code int) {
 		}
 		return report(env, parsed, usageError{explainUsage(parsed, err)})
 	}
+	warnOfUnknownVariables(env, parsed)
 	parsed.BindTo(ctx, (*context.Context)(nil))
 	command := *env
 	command.globals = c.Global

@@ -20,6 +20,7 @@ import (
 	"spoor/engine/person"
 	"spoor/server/archive"
 	"spoor/server/archive/parquet"
+	"spoor/server/core/api"
 	"spoor/tools/internal/client"
 	"spoor/tools/internal/render"
 )
@@ -340,7 +341,11 @@ func (r *archiveReplay) rejected(in *client.Ingested, lines [][]byte) {
 	r.sum.Rejected += int64(len(in.Rejected))
 	for _, x := range in.Rejected {
 		if len(r.sum.Rejects) < maxRejects {
-			r.sum.Rejects = append(r.sum.Rejects, fmt.Sprintf("%s: %s: %.200s", x.Code, x.Message, lines[x.Index]))
+			reject := x.Code + ": " + x.Message
+			if x.Code != api.ErrErased.Code { // the data of a deleted person must not end up in a terminal or a log
+				reject += fmt.Sprintf(": %.200s", lines[x.Index])
+			}
+			r.sum.Rejects = append(r.sum.Rejects, reject)
 		}
 	}
 }

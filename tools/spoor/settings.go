@@ -62,6 +62,18 @@ func envName(path []string) string {
 	return strings.ToUpper(strings.ReplaceAll(envPrefix+"_"+strings.Join(path, "_"), "-", "_"))
 }
 
+// warnOfUnknownVariables names the variables that look like settings of spoor serve, and are none. A server would otherwise run
+// without an archive because of a typo. It is no error, because Kubernetes sets such variables for a service named spoor-serve.
+func warnOfUnknownVariables(env *environment, parsed *kong.Context) {
+	for _, variable := range env.Environ {
+		name, _, _ := strings.Cut(variable, "=")
+		isKnown := func(flag *kong.Flag) bool { return slices.Contains(flag.Envs, name) }
+		if parsed.Command() == "serve" && strings.HasPrefix(name, envName([]string{"serve_"})) && !slices.ContainsFunc(parsed.Flags(), isKnown) {
+			_, _ = fmt.Fprintf(env.Stderr, "spoor: %s is not a setting, so it has no effect; see spoor serve --help\n", name)
+		}
+	}
+}
+
 // Validate implements kong.Resolver.
 func (s *settings) Validate(*kong.Application) error { return nil }
 

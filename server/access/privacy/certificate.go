@@ -77,7 +77,7 @@ func (a *API) Certify(c *api.Request) (any, error) {
 			{"Alerts, queued notifications and uploaded files", "deleted"},
 			{"What members wrote, such as conditions of flags and saved queries", "not changed; edit those that name the person"},
 			{"Files of this server, and days in object storage", "deleted"},
-			{"Parquet archive, if there is one", "deleted with its next update"},
+			{"Parquet archive, if there is one", "deleted when its files are rewritten, by default within 24 hours"},
 			{"Backups of this server, if there are any", inBackups(status.BackupsLeft)},
 			{"Copies of backups in other places", "not known to the server; a restore deletes it again"},
 		},
