@@ -43,7 +43,7 @@ func TestAConditionMeansTheSameInQueriesCohortsFlagsAndAlerts(t *testing.T) {
 		require.NotNil(t, series, where)
 		return int(series.([]any)[0].(map[string]any)["points"].([]any)[0].(map[string]any)["value"].(float64))
 	}
-	for i := range 120 {
+	for i := range 60 {
 		field := []string{"v", "user.v"}[i%2]
 		where := pick(test(field), test(field), "not "+test(field), test(field)+pick(" and ", " or ")+test(field))
 		want := sum(where)

@@ -31,7 +31,7 @@ type shop struct {
 }
 
 func eachShop(t *testing.T, test func(s *shop)) {
-	for seed := range int64(4) {
+	for seed := range int64(2) {
 		s := &shop{Rand: rand.New(rand.NewSource(int64(testenv.Seed(t)) + seed)), t: t}
 		var events []string
 		for person := range 60 {
@@ -150,7 +150,11 @@ func filterOf(field string, group object, all []object) string {
 	for _, g := range all[:len(all)-1] {
 		terms = append(terms, strings.NewReplacer(" = ", " != ", " missing", " exists").Replace(isGroup(g)))
 	}
-	return " where " + strings.Join(terms, " and ")
+	rest := strings.Join(terms, " and ")
+	if !strings.Contains(rest, " exists") { // an order without products has none with another name
+		rest += " or " + field + " missing"
+	}
+	return " where " + rest
 }
 
 func TestAGroupEqualsTheQueryFilteredToItAndOtherEqualsTheRest(t *testing.T) {

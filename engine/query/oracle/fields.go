@@ -208,6 +208,9 @@ func (r *run) holdsFor(x parser.Expr, member any) bool {
 	case *parser.Or:
 		return slices.ContainsFunc(x.Terms, func(t parser.Expr) bool { return r.holdsFor(t, member) })
 	}
+	if exists, ok := x.(*parser.Exists); isAbsent(member) {
+		return ok && exists.Missing
+	}
 	return r.passes(x, r.readMember(nil, nil, member, tested(x)))
 }
 

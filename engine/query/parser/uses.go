@@ -3,6 +3,7 @@ package parser
 import (
 	"math"
 	"reflect"
+	"slices"
 	"time"
 )
 
@@ -131,4 +132,18 @@ func (q *Query) reach(from, to int64) (int64, int64) {
 		from = math.MinInt64
 	}
 	return from, to
+}
+
+// HoldsWithoutMembers reports whether a condition on the members of an array is true for an event without any. Only `missing` is, so
+// that it selects the same events as the group null of a breakdown.
+func HoldsWithoutMembers(e Expr) bool {
+	switch e := e.(type) {
+	case *And:
+		return !slices.ContainsFunc(e.Terms, func(term Expr) bool { return !HoldsWithoutMembers(term) })
+	case *Or:
+		return slices.ContainsFunc(e.Terms, HoldsWithoutMembers)
+	case *Exists:
+		return e.Missing
+	}
+	return false
 }

@@ -69,14 +69,13 @@ func joinMembers(terms []parser.Expr) []parser.Expr {
 	return joined
 }
 
-// anyMember returns the filter for events in which one member of an array meets a condition. An event without members counts
-// as having one without any fields, as in a breakdown, where it is in the group null.
+// anyMember returns the filter for events in which one member of an array meets a condition.
 func (c *Compiler) anyMember(array *parser.Field, e parser.Expr) (*Filter, error) {
 	member, err := c.member(e)
 	if err != nil {
 		return nil, err
 	}
-	if member.holds(nil) {
+	if parser.HoldsWithoutMembers(e) { // so leave out the events that have members, and none that meets it
 		return Not(c.Where(array, Test{JSON: func(str []byte) (allFail bool) {
 			eachMember(str, func(element []byte) bool {
 				allFail = !member.holds(element)

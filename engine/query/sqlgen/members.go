@@ -114,7 +114,7 @@ func (w *writer) all(tests []parser.Expr) string {
 	}
 	for _, f := range lists {
 		found := sure(fmt.Sprintf(w.anyMember, w.listOf(f), w.kept(f, tests)))
-		if !slices.ContainsFunc(tests, func(t parser.Expr) bool { return about(t) != nil && about(t).Path == f.Path && !holdsIfMissing(t) }) {
+		if !slices.ContainsFunc(tests, func(t parser.Expr) bool { return about(t) != nil && about(t).Path == f.Path && !parser.HoldsWithoutMembers(t) }) {
 			found = either(found, "NOT "+sure(fmt.Sprintf(w.anyMember, w.listOf(f), "true")))
 		}
 		out = append(out, found)
@@ -122,22 +122,6 @@ func (w *writer) all(tests []parser.Expr) string {
 	return both(out...)
 }
 
-// holdsIfMissing reports whether a condition on members is true for an event without any.
-func holdsIfMissing(e parser.Expr) bool {
-	switch e := e.(type) {
-	case *parser.And:
-		return !slices.ContainsFunc(e.Terms, func(t parser.Expr) bool { return !holdsIfMissing(t) })
-	case *parser.Or:
-		return slices.ContainsFunc(e.Terms, holdsIfMissing)
-	case *parser.Compare:
-		return e.Op == parser.NotEqual
-	case *parser.In:
-		return e.Negated
-	case *parser.Exists:
-		return e.Missing
-	}
-	return false
-}
 
 // kept is the condition for a member of a list, called m, that the tests about it are true.
 func (w *writer) kept(f *parser.Field, tests []parser.Expr) string {
