@@ -25,6 +25,9 @@ func (b Bits) Clear() { clear(b) }
 // Count returns the number of persons.
 func (b Bits) Count() int {
 	n := 0
+	for ; len(b) >= 4; b = b[4:] { // the speed of a loop over single words depends on where the linker puts it
+		n += bits.OnesCount64(b[0]) + bits.OnesCount64(b[1]) + bits.OnesCount64(b[2]) + bits.OnesCount64(b[3])
+	}
 	for _, w := range b {
 		n += bits.OnesCount64(w)
 	}
@@ -42,6 +45,9 @@ func (b Bits) And(c Bits) {
 // Or adds the persons in c.
 func (b Bits) Or(c Bits) {
 	c = c[:len(b)]
+	for ; len(b) >= 4 && len(c) >= 4; b, c = b[4:], c[4:] { // see Count
+		b[0], b[1], b[2], b[3] = b[0]|c[0], b[1]|c[1], b[2]|c[2], b[3]|c[3]
+	}
 	for i := range b {
 		b[i] |= c[i]
 	}
