@@ -346,6 +346,14 @@ func (db *DB) SharedUsers(g *person.Guard) []person.SharedUser {
 	return db.state().identity.SharedUsers(g)
 }
 
+// LastDeletion returns the log index of the last deletion request, or 0. What was read before it changed may be deleted now. Unlike
+// a View, which indexes the memtables, it is cheap enough to poll.
+func (db *DB) LastDeletion() uint64 {
+	db.mem.RLock() // a deletion that is being applied counts
+	defer db.mem.RUnlock()
+	return db.state().erasures.Load().Last()
+}
+
 // Erasures returns the deletion requests, oldest first.
 func (db *DB) Erasures() ([]erasure.Record, error) { return db.state().erasureRecords() }
 

@@ -344,9 +344,7 @@ func (b *Maintenance) BackupsWith(r *erasure.Record) (count int) {
 
 // deletionsSoFar returns the deletions up to a log index, and perhaps later ones.
 func (b *Maintenance) deletionsSoFar() (last uint64, entries []*journal.Entry, err error) {
-	if last, err = b.store.LastDeletion(); err != nil {
-		return 0, nil, err
-	}
+	last = b.store.DB.LastDeletion()
 	entries, err = b.journal.Entries()
 	separates := func(entry *journal.Entry) bool { return entry.Kind == erasure.Unlink } // and deletes nothing
 	return last, slices.DeleteFunc(entries, separates), err

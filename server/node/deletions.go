@@ -51,9 +51,9 @@ func (b *Maintenance) repairJournal(ctx context.Context) {
 func (b *Maintenance) writeJournal(ctx context.Context, force bool) error {
 	b.journaling.Lock()
 	defer b.journaling.Unlock()
-	last, err := b.store.LastDeletion()
-	if err != nil || !force && b.journaled != nil && *b.journaled == last {
-		return err
+	last := b.store.DB.LastDeletion()
+	if !force && b.journaled != nil && *b.journaled == last {
+		return nil
 	}
 	signed, err := b.journal.Signed(ctx)
 	if err == nil {

@@ -58,13 +58,13 @@ func (c *copies) eraseNow(r *api.Request) {
 }
 
 func (c *copies) eraseFromDocuments(ctx context.Context, by string) error {
-	last, err := c.env.Store.LastDeletion()
-	if err != nil || last == c.progress.Value(progressName) {
-		return err
+	if c.env.Store.DB.LastDeletion() == c.progress.Value(progressName) {
+		return nil
 	}
-	return c.progress.Update(audit.Without(ctx), progressName, func(done *uint64) (err error) {
-		if last, err = c.env.Store.LastDeletion(); err != nil || last == *done {
-			return err
+	return c.progress.Update(audit.Without(ctx), progressName, func(done *uint64) error {
+		last := c.env.Store.DB.LastDeletion()
+		if last == *done {
+			return nil
 		}
 		*done = last
 		changed, err := c.env.Documents.Erase(ctx, docstore.Erasure{DB: c.env.Store.DB, Now: c.env.Now(), By: by})
@@ -78,9 +78,9 @@ func (c *copies) eraseFromDocuments(ctx context.Context, by string) error {
 func (c *copies) eraseOnThisNode(context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	last, err := c.env.Store.LastDeletion()
-	if err != nil || last == c.doneOnNode {
-		return err
+	last := c.env.Store.DB.LastDeletion()
+	if last == c.doneOnNode {
+		return nil
 	}
 	if err := c.env.Erase(last); err != nil {
 		return err
@@ -95,6 +95,5 @@ func (c *copies) areInDocuments(r *erasure.Record) bool {
 	if r.Index <= done {
 		return false
 	}
-	last, err := c.env.Store.LastDeletion()
-	return err != nil || last != done // otherwise, the request has deleted nothing
+	return c.env.Store.DB.LastDeletion() != done // otherwise, the request has deleted nothing
 }

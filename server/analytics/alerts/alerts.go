@@ -103,8 +103,8 @@ type Options struct {
 	Dashboard string
 	// ParseMeasure parses the query of an alert: a trend with one value, or one for each group, and a range such as `last 15m`.
 	ParseMeasure func(text string) (Measure, error)
-	// LastDeletion is store.Store.LastDeletion.
-	LastDeletion func() (uint64, error)
+	// LastDeletion is engine.DB.LastDeletion.
+	LastDeletion func() uint64
 }
 
 // Alerts handles requests, and watches the alerts while this node leads.
@@ -135,7 +135,7 @@ func New(documents *docstore.Store, opts Options) *Alerts {
 // Register adds the feature to a server.
 func Register(env *platform.Env, runner *queries.Runner, sender *notify.Sender) {
 	a := New(env.Documents, Options{
-		Sender: sender, Log: env.Log, Now: env.Now, Dashboard: env.DashboardURL, LastDeletion: env.Store.LastDeletion,
+		Sender: sender, Log: env.Log, Now: env.Now, Dashboard: env.DashboardURL, LastDeletion: env.Store.DB.LastDeletion,
 		ParseMeasure: func(text string) (Measure, error) { return parseMeasure(runner.Engine, runner.ReadFailure, text) },
 	})
 	env.Tasks.OnLeader(a.Watch())

@@ -130,7 +130,7 @@ func (a *Alerts) forget() {
 // startChecks begins to check the alerts that are due. A slow one does not delay the others.
 func (a *Alerts) startChecks(ctx context.Context) {
 	documents := a.alerts.AllStored()
-	deletion := a.lastDeletion()
+	deletion := a.LastDeletion()
 	for _, d := range documents {
 		if !a.beginCheck(d, deletion) {
 			continue
@@ -208,7 +208,7 @@ func (a *Alerts) check(ctx context.Context, d docstore.Document, alerts int) {
 func (a *Alerts) measure(ctx context.Context, alert *Alert, s *state, now time.Time) observation {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	o := observation{checked: now, deletion: a.lastDeletion()}
+	o := observation{checked: now, deletion: a.LastDeletion()}
 	if last := a.observation(alert.Name, alert.Index); last != nil {
 		o.groups = last.groups
 	}
@@ -220,16 +220,12 @@ func (a *Alerts) measure(ctx context.Context, alert *Alert, s *state, now time.T
 
 // observation returns the last one of this version of an alert, if any. Its groups must not outlive a deletion.
 func (a *Alerts) observation(name string, index uint64) *observation {
-	if o := a.lastObservation(name, index); o != nil && (o.err != nil || o.deletion == a.lastDeletion()) {
+	if o := a.lastObservation(name, index); o != nil && (o.err != nil || o.deletion == a.LastDeletion()) {
 		return o
 	}
 	return nil
 }
 
-func (a *Alerts) lastDeletion() uint64 {
-	index, _ := a.LastDeletion() // if it fails, so does the query
-	return index
-}
 
 func (a *Alerts) lastObservation(name string, index uint64) *observation {
 	a.mu.Lock()
@@ -293,7 +289,7 @@ func (o *observation) changed(s *state, wait time.Duration, muted bool) (list []
 func (a *Alerts) change(ctx context.Context, alert *Alert, changed []groupReading, o *observation, muted bool) error {
 	return a.updateState(ctx, alert.Name, func(s *state) error {
 		// A deletion is applied before eraseGroups runs, under the same lock as this. So either it sees this change, or this sees it.
-		if a.lastDeletion() != o.deletion {
+		if a.LastDeletion() != o.deletion {
 			return nil // the next check reads the values again
 		}
 		s.AllNamed = s.AllNamed || len(s.Changes) == 0

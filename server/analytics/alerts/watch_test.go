@@ -77,7 +77,7 @@ func (w *world) leader() *Alerts {
 	return New(w.documents, Options{
 		Sender: notify.NewSender(notify.Options{AllowPrivate: true}), Log: slog.New(slog.DiscardHandler),
 		Now:          func() time.Time { w.mu.Lock(); defer w.mu.Unlock(); return w.now },
-		ParseMeasure: w.ParseMeasure, LastDeletion: func() (uint64, error) { return 0, nil },
+		ParseMeasure: w.ParseMeasure, LastDeletion: func() uint64 { return 0 },
 	})
 }
 

@@ -200,10 +200,7 @@ func (x *Exports) status(name string) (s Status, err error) {
 	s.Events = known.events
 	s.Bytes = known.bytes
 	s.Last = known.last
-	erasures, err := x.from.LastDeletion()
-	if err != nil {
-		return s, err
-	}
+	erasures := x.from.DB.LastDeletion()
 	s.Erasing = known.erasing || known.done > 0 && erasures != known.erasures
 	s.Error = known.failed
 	switch {

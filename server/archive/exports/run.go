@@ -137,10 +137,8 @@ func (x *Exports) Round(ctx context.Context) error {
 		}
 		return nil
 	}
-	erasures, err := x.from.LastDeletion()
-	if err != nil {
-		return err
-	}
+	erasures := x.from.DB.LastDeletion()
+	var err error
 	if _, x.cutoffs, err = x.from.DB.Retention(); err != nil {
 		return err
 	}

@@ -89,15 +89,6 @@ func (s *Store) Leads() bool {
 	return s.Log.Ready() == nil && c.Leader == c.Node
 }
 
-// LastDeletion returns the log index of the last deletion request, or 0. What was read before it changed may be deleted now.
-func (s *Store) LastDeletion() (index uint64, err error) {
-	view, err := s.DB.View()
-	if err != nil {
-		return 0, err
-	}
-	defer view.Release()
-	return view.Erasures(), nil
-}
 
 // Propose commits an entry. If applying it results in an error, that is the error.
 //

@@ -253,10 +253,7 @@ func (a *API) create(name string, size int64) (Status, error) {
 		return Status{}, fmt.Errorf("read free disk space: %w", err)
 	}
 	free := int64(min(freeBytes, math.MaxInt64))
-	deletion, err := a.env.Store.LastDeletion()
-	if err != nil {
-		return Status{}, err
-	}
+	deletion := a.env.Store.DB.LastDeletion()
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
