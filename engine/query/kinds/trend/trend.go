@@ -177,7 +177,12 @@ func (x *plan) Merge(parts []*partial) *partial {
 // IsEnough implements kinds.Refiner. An order with five rare products is in five groups, but only once in "other". So with a
 // breakdown by the members of a list, that group is not the sum of its parts.
 func (x *plan) IsEnough(p *partial) bool {
-	if !slices.ContainsFunc(x.ByFields(), func(f scan.Field) bool { return f.ArrayPath() != "" }) {
+	isMember := func(f scan.Field) bool { return f.ArrayPath() != "" }
+	countsTwice := func(m measurement) bool { // a member is in one group only, and sets of persons can be merged
+		isOfMembers := m.Input() != nil && isMember(x.Field(m.Input())) && !m.TakesOneEvent()
+		return !m.Total && !isOfMembers && m.Agg != aggregate.Users
+	}
+	if !slices.ContainsFunc(x.ByFields(), isMember) || !slices.ContainsFunc(x.measurements, countsTwice) {
 		return true
 	}
 	_, rest := x.trendGroups(x.seriesData(p), p.Groups, new(x.Guard))
