@@ -114,14 +114,15 @@ func (w *writer) all(tests []parser.Expr) string {
 	}
 	for _, f := range lists {
 		found := sure(fmt.Sprintf(w.anyMember, w.listOf(f), w.kept(f, tests)))
-		if !slices.ContainsFunc(tests, func(t parser.Expr) bool { return about(t) != nil && about(t).Path == f.Path && !parser.HoldsWithoutMembers(t) }) {
+		if !slices.ContainsFunc(tests, func(t parser.Expr) bool {
+			return about(t) != nil && about(t).Path == f.Path && !parser.HoldsWithoutMembers(t)
+		}) {
 			found = either(found, "NOT "+sure(fmt.Sprintf(w.anyMember, w.listOf(f), "true")))
 		}
 		out = append(out, found)
 	}
 	return both(out...)
 }
-
 
 // kept is the condition for a member of a list, called m, that the tests about it are true.
 func (w *writer) kept(f *parser.Field, tests []parser.Expr) string {

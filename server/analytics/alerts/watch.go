@@ -226,7 +226,6 @@ func (a *Alerts) observation(name string, index uint64) *observation {
 	return nil
 }
 
-
 func (a *Alerts) lastObservation(name string, index uint64) *observation {
 	a.mu.Lock()
 	defer a.mu.Unlock()

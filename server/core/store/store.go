@@ -89,7 +89,6 @@ func (s *Store) Leads() bool {
 	return s.Log.Ready() == nil && c.Leader == c.Node
 }
 
-
 // Propose commits an entry. If applying it results in an error, that is the error.
 //
 // If the context has a record for the audit log, the entry takes it along.
