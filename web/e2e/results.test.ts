@@ -80,6 +80,20 @@ test('funnel with an optional step: users drop off if they do not reach the next
   expect(await usersAfterStep(1)).toBeLessThanOrEqual(steps[1]!.users)
 })
 
+test('the group of all others lists as many users as it shows', async () => {
+  const query = 'funnel view_product -> add_to_cart within 7d by context.country limit 2'
+  const { groups } = await dashboard.server.query<{ groups: Funnel[] }>(query)
+  await open(page, dashboard.server.url + '/' + explore(query))
+  await page
+    .getByRole('button', { name: /^Other/ })
+    .first()
+    .click()
+  const dialog = page.getByRole('dialog', { name: 'Reached view_product · Other' })
+  await dialog.locator('li').first().waitFor()
+  expect(numberIn(await dialog.locator('.big').textContent())).toBe(groups.at(-1)!.steps[0]!.users)
+  await page.keyboard.press('Escape')
+})
+
 test('trend as a table', async () => {
   const query = 'trend count, users of page_viewed every day last 10d'
   interface Trend {

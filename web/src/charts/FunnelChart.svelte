@@ -96,7 +96,7 @@
           {#each groups as group, k (k)}
             <button
               class="track thin"
-              disabled={!onselect || group.other}
+              disabled={!onselect}
               onclick={() => onselect?.({ step: i + 1, droppedOff: false, group: k })}
             >
               <span class="bar" style:width="{group.steps[i]!.conversion * 100}%" style:background={color(k + 1)}
