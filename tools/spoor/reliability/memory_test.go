@@ -48,15 +48,20 @@ func smallMemory(t *testing.T) (procs string, killed func() bool) {
 	}
 }
 
+// inGroup starts a server in the control group of smallMemory.
+func inGroup(procs string) func(*exec.Cmd) {
+	return func(c *exec.Cmd) {
+		c.Args = append([]string{"sh", "-c", `echo $$ > "$0"; exec "$@"`, procs, binary}, c.Args[1:]...)
+		c.Path = "/bin/sh"
+	}
+}
+
 // TestFault_AServerIn512MiBIsSlowerAndNeverKilled loads, asks, compacts and restarts.
 func TestFault_AServerIn512MiBIsSlowerAndNeverKilled(t *testing.T) {
 	procs, killed := smallMemory(t)
 	events := number(t, "SPOOR_MEMORY_EVENTS", 300_000, 10_000_000)
 	dir := filepath.Join(t.TempDir(), "data")
-	within := func(c *exec.Cmd) {
-		c.Args = append([]string{"sh", "-c", `echo $$ > "$0"; exec "$@"`, procs, binary}, c.Args[1:]...)
-		c.Path = "/bin/sh"
-	}
+	within := inGroup(procs)
 	p := launch(t, within, "--data", dir)
 	require.True(t, p.await(), "%s", p.out)
 	load := exec.Command(binary, "demo", "--server", p.url(), "--events", strconv.Itoa(events), "--connections", "4", "--json")

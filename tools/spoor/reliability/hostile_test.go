@@ -1,0 +1,203 @@
+package reliability
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"spoor/internal/testenv"
+)
+
+const hostileAdminKey = "admin-key-0123456789"
+
+// TestFault_HostileKeysHurtNobodyElse attacks a server in 512 MiB with a read key and a write key at once, while a well-behaved
+// client writes and reads. SPOOR_HOSTILE=queries or events runs one attack alone, and SPOOR_HOSTILE_SECONDS says for how long.
+func TestFault_HostileKeysHurtNobodyElse(t *testing.T) {
+	procs, killed := smallMemory(t)
+	length := time.Duration(number(t, "SPOOR_HOSTILE_SECONDS", 15, 1800)) * time.Second
+	dir := filepath.Join(t.TempDir(), "data")
+	p := launch(t, inGroup(procs), "--data", dir, "--admin-key", hostileAdminKey)
+	require.True(t, p.await(), "%s", p.out)
+	out, err := exec.Command(binary, "demo", "--server", p.url(), "--key", hostileAdminKey, "--events", "100000", "--json").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+
+	good := &goodClient{writer: newCaller(t, p, "write", "good"), reader: newCaller(t, p, "read", "")}
+	usual := good.run(t, min(length/3, time.Minute))
+
+	ctx, stop := context.WithCancel(t.Context())
+	var attacks sync.WaitGroup
+	var outcomes outcomes
+	attack := func(name string, c *caller, connections int, next func(*rand.Rand) (path, body string)) {
+		if only := os.Getenv("SPOOR_HOSTILE"); only != "" && only != name {
+			return
+		}
+		for i := range connections {
+			r := rand.New(rand.NewPCG(uint64(testenv.Seed(t)), uint64(i)))
+			attacks.Go(func() { outcomes.attack(ctx, t, name, c, func() (string, string) { return next(r) }) })
+		}
+	}
+	attack("queries", newCaller(t, p, "read", ""), 6, hostileQuery)
+	attack("events", newCaller(t, p, "write", "hostile"), 2, hostileEvents)
+	attacked := good.run(t, length)
+	stop()
+	attacks.Wait()
+
+	require.False(t, killed(), "the server was killed for memory")
+	require.NotContains(t, p.out.String(), "panicked")
+	select {
+	case <-p.exited:
+		t.Fatalf("the server has crashed: %.20000s", p.out)
+	default:
+	}
+	for _, outcome := range slices.Sorted(maps.Keys(outcomes.counts)) {
+		t.Logf("%7d %s", outcomes.counts[outcome], outcome)
+	}
+	t.Logf("peak RSS %d MiB\nusual:    %s\nattacked: %s", peakRSS(t, p.cmd.Process.Pid)>>20, usual, attacked)
+	if length >= time.Minute { // in a short run, p99 is one of a few writes, and other tests share the machine
+		assert.Less(t, quantile(attacked.writes, 0.99), 3*quantile(usual.writes, 0.99), "p99 of writes")
+	}
+	began := time.Now()
+	p.stop()
+	require.Less(t, time.Since(began), 11*time.Second, "time to stop")
+	verifies(t, dir)
+}
+
+// caller sends requests with a key of its own.
+type caller struct {
+	client   *http.Client
+	url, key string
+}
+
+func newCaller(t *testing.T, p *process, kind, source string) *caller {
+	c := &caller{&http.Client{Timeout: 2 * time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: 64}}, p.url(), hostileAdminKey}
+	t.Cleanup(c.client.CloseIdleConnections)
+	status, response, err := c.post(t.Context(), "/api/keys", fmt.Sprintf(`{"kind":%q,"source":%q,"name":"key %d"}`, kind, source, time.Now().UnixNano()))
+	require.NoError(t, err)
+	var made struct{ Key string }
+	require.NoError(t, json.Unmarshal(response, &made))
+	require.NotEmpty(t, made.Key, "%d %s", status, response)
+	c.key = made.Key
+	return c
+}
+
+// post returns the beginning of the response.
+func (c *caller) post(ctx context.Context, path, body string) (status int, response []byte, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url+path, strings.NewReader(body))
+	if err != nil {
+		return 0, nil, err
+	}
+	request.Header.Set("Authorization", "Bearer "+c.key)
+	resp, err := c.client.Do(request)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer resp.Body.Close()
+	if response, err = io.ReadAll(io.LimitReader(resp.Body, 4<<10)); err == nil {
+		_, err = io.Copy(io.Discard, resp.Body)
+	}
+	return resp.StatusCode, response, err
+}
+
+// outcomes counts the responses to attacks by status and error code.
+type outcomes struct {
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func (o *outcomes) attack(ctx context.Context, t *testing.T, name string, c *caller, next func() (path, body string)) {
+	for {
+		path, body := next()
+		began := time.Now()
+		status, response, err := c.post(ctx, path, body)
+		if ctx.Err() != nil {
+			return
+		}
+		var failure struct{ Error struct{ Code string } }
+		_ = json.Unmarshal(response, &failure)
+		outcome := fmt.Sprintf("%s: %d %s", name, status, failure.Error.Code)
+		if err != nil { // the server may close a connection without reading a body that it refuses
+			outcome = name + ": no response"
+			time.Sleep(100 * time.Millisecond)
+		}
+		if status == http.StatusInternalServerError || time.Since(began) > 40*time.Second {
+			t.Errorf("%s after %s: %s\n%.3000s", outcome, time.Since(began), response, body)
+		}
+		o.mu.Lock()
+		if o.counts == nil {
+			o.counts = map[string]int{}
+		}
+		if o.counts[outcome]++; o.counts[outcome] == 1 && status != http.StatusOK {
+			t.Logf("the first of %s: %.300s %v", outcome, response, err)
+		}
+		o.mu.Unlock()
+	}
+}
+
+// goodClient is an app that sends 50 small batches a second, and a dashboard that refreshes every second.
+type goodClient struct {
+	writer, reader *caller
+	sent           int
+}
+
+type latencies struct{ writes, queries []time.Duration }
+
+func (l latencies) String() string {
+	return fmt.Sprintf("%d writes, p50 %v, p90 %v, p99 %v, max %v; %d queries, p50 %v, max %v",
+		len(l.writes), quantile(l.writes, 0.5), quantile(l.writes, 0.9), quantile(l.writes, 0.99), quantile(l.writes, 1),
+		len(l.queries), quantile(l.queries, 0.5), quantile(l.queries, 1))
+}
+
+func quantile(times []time.Duration, share float64) time.Duration {
+	if len(times) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(times))[int(share*float64(len(times)-1))].Round(10 * time.Microsecond)
+}
+
+// run sends on a schedule, without waiting for earlier responses, so that a stall counts for every write that meets it.
+func (g *goodClient) run(t *testing.T, length time.Duration) (l latencies) {
+	const writesPerSecond = 50
+	var mu sync.Mutex
+	var requests sync.WaitGroup
+	send := func(c *caller, path, body, expected string, times *[]time.Duration) {
+		began := time.Now()
+		status, response, err := c.post(t.Context(), path, body)
+		mu.Lock()
+		defer mu.Unlock()
+		*times = append(*times, time.Since(began))
+		if (status != http.StatusOK || !bytes.Contains(response, []byte(expected))) && !t.Failed() {
+			t.Errorf("the well-behaved client got %d from %s: %.300s %v", status, path, response, err)
+		}
+	}
+	ticker := time.NewTicker(time.Second / writesPerSecond)
+	defer ticker.Stop()
+	for end := time.Now().Add(length); time.Now().Before(end) && !t.Failed(); <-ticker.C {
+		var batch strings.Builder
+		for range 10 {
+			g.sent++
+			fmt.Fprintf(&batch, `{"eventId":"good-%d","eventName":"good_%d","userId":"good-%d","properties":{"price":%d}}`+"\n", g.sent, g.sent%3, g.sent%997, g.sent%100)
+		}
+		requests.Go(func() { send(g.writer, "/api/events/batch", batch.String(), `"rejected":[]`, &l.writes) })
+		if g.sent%(10*writesPerSecond) == 0 {
+			requests.Go(func() { send(g.reader, "/api/query", "funnel good_0 -> good_1 -> good_2 last 7d", "steps", &l.queries) })
+		}
+	}
+	requests.Wait()
+	return l
+}
