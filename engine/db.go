@@ -47,6 +47,8 @@ type Options struct {
 
 	// MemoryBytes limits the memory of memtables and caches together. Default: 256 MiB.
 	MemoryBytes int64
+	// Cache is that of another store, to share it. Default: a new one with half of MemoryBytes.
+	Cache *segment.Cache
 	// MergeRows is the maximum number of rows of a day in a merge; larger days are split. By
 	// default it depends on MemoryBytes: 700,000 rows for 256 MiB.
 	MergeRows int
@@ -252,7 +254,9 @@ func Open(dir string, opts Options) (*DB, error) {
 	db.offloading.round = make(chan struct{}, 1)
 	db.offloading.received = map[string]string{}
 	db.recent.max = min(maxRecentBytes, opts.MemoryBytes/8)
-	db.cache = segment.NewCache(opts.MemoryBytes / 2)
+	if db.cache = opts.Cache; db.cache == nil {
+		db.cache = segment.NewCache(opts.MemoryBytes / 2)
+	}
 	db.cold = objstore.NewOffloader(db.fs, dir, db.log, opts.Cold)
 	db.run.ctx, db.run.stop = context.WithCancel(context.Background())
 	if err := db.open(); err != nil {
@@ -522,6 +526,9 @@ func (db *DB) LastReceived() int64 { return db.progress.lastReceived.Load() }
 
 // AppliedIndex returns the index of the last applied log entry.
 func (db *DB) AppliedIndex() uint64 { return db.progress.applied.Load() }
+
+// Cache returns the cache of pages, for Options.Cache.
+func (db *DB) Cache() *segment.Cache { return db.cache }
 
 // SkipLostEntries prepares the store for a new log, when the old one has ended: it raises AppliedIndex past entries that only some files
 // have, which would otherwise skip new entries with those indexes. Call Checkpoint next, and not Apply at the same time.

@@ -309,7 +309,7 @@ func TestTooManyQueriesAreRefusedWithRetryAfter(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() {
-			r := n.post("/api/query", "trend count of a")
+			r := n.post("/api/query?cache=off", "trend count of a")
 			if r.status != 503 {
 				t.Errorf("a query beyond its time was answered with %d", r.status)
 			}

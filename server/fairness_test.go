@@ -154,7 +154,7 @@ func TestKeysTakeTurnsWithQueries(t *testing.T) {
 	var wg sync.WaitGroup
 	ask := func(k madeKey) {
 		wg.Go(func() {
-			if r := n.post("/api/query", "users of "+k.Name, "Authorization", bearer(k.Key)); r.status != 200 {
+			if r := n.post("/api/query?cache=off", "users of "+k.Name, "Authorization", bearer(k.Key)); r.status != 200 {
 				t.Errorf("%s: %s", k.Name, r.body)
 			}
 		})

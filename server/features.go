@@ -5,6 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"spoor/engine/query"
 	"spoor/server/access/erasures"
 	"spoor/server/access/keys"
 	"spoor/server/access/members"
@@ -41,7 +42,7 @@ import (
 // addFeatures adds the features of a server. A new one takes one line here, after those that it needs.
 func (s *Server) addFeatures(opts *Options) {
 	env := s.env
-	runner := cmp.Or(opts.Queries, queries.NewRunner(env.Store))
+	runner := cmp.Or(opts.Queries, queries.NewRunner(env.Store, query.DefaultLimits()))
 	exporter := cmp.Or[export.Exporter](opts.exporter, export.NewEvents(runner))
 	feeds := feed.NewStore(runner)
 	sender := notify.NewSender(opts.Notify)

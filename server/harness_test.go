@@ -149,7 +149,7 @@ func start(t testing.TB, opts server.Options, change ...func(*testLog)) *testNod
 func startWithQueries(t testing.TB, opts server.Options, run func(context.Context, *parser.Query, query.Options) (query.Result, error)) *testNode {
 	t.Helper()
 	n := newTestNode(t)
-	opts.Queries = queries.NewRunner(n.store)
+	opts.Queries = queries.NewRunner(n.store, query.DefaultLimits())
 	opts.Queries.Route = run
 	n.serve(opts, n.log.db.Close)
 	return n

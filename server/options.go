@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"spoor/engine/event"
+	"spoor/engine/query/budget"
 	"spoor/internal/vfs"
 	"spoor/server/access/members"
 	"spoor/server/access/projects"
@@ -70,6 +71,8 @@ type Options struct {
 	FS        vfs.FS              // for ImportDir; default: the operating system's
 	ImportDir string              // for files that are imported in the dashboard; "": no such imports
 
+	// QueryMemory is shared by all queries of the process; nil: responses are not counted.
+	QueryMemory *budget.Pool
 	// Queries runs the queries; default: a new runner for the store.
 	Queries *queries.Runner
 	// Maintenance works on the files of the node. Required, except for a collector.
@@ -90,7 +93,7 @@ type Options struct {
 	BodyMemory   int64 // bytes for the request bodies of one key; default 64 MiB
 	MaxInFlight  int   // requests of one key on the way to the log; default 16,384
 	MaxConns     int   // default 8,192
-	MaxQueries   int   // at once; default twice the number of CPUs, at least 4
+	MaxQueries   int   // of one key at once; default twice the number of CPUs, at least 4
 
 	HeaderTimeout time.Duration // from the first byte of a request to the end of its headers; default 10 s
 	BodyTimeout   time.Duration // for the whole body; default 30 s

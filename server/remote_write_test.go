@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"spoor/engine/query"
 	"spoor/server"
 	"spoor/server/analytics/metrics"
 	"spoor/server/analytics/queries"
@@ -141,7 +142,7 @@ func TestRemoteWriteHasEachWindowOnceWhateverHappensToLeaders(t *testing.T) {
 		}
 		want[c.now().Truncate(time.Minute).Add(time.Minute).UnixMilli()] = float64(orders)
 		p.down = random.IntN(4) == 0
-		leader := metrics.New(forgetful(n.store, random), queries.NewRunner(n.store)).NewRemoteWriter(metrics.RemoteOptions{
+		leader := metrics.New(forgetful(n.store, random), queries.NewRunner(n.store, query.DefaultLimits())).NewRemoteWriter(metrics.RemoteOptions{
 			Remote: metrics.Remote{URL: receiver.URL, Token: "secret"}, Project: "shop", Log: slog.New(slog.DiscardHandler), Now: c.now,
 		})
 		for range random.IntN(3) {
@@ -150,7 +151,7 @@ func TestRemoteWriteHasEachWindowOnceWhateverHappensToLeaders(t *testing.T) {
 	}
 	c.set("11:01:00")
 	p.down = false
-	leader := metrics.New(n.store.Documents, queries.NewRunner(n.store)).NewRemoteWriter(metrics.RemoteOptions{
+	leader := metrics.New(n.store.Documents, queries.NewRunner(n.store, query.DefaultLimits())).NewRemoteWriter(metrics.RemoteOptions{
 		Remote: metrics.Remote{URL: receiver.URL, Token: "secret"}, Project: "shop", Log: slog.New(slog.DiscardHandler), Now: c.now,
 	})
 	require.NoError(t, leader.SendDue(t.Context()))

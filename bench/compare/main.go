@@ -40,7 +40,7 @@ type runCmd struct {
 	Peer   []string `help:"Only this system: clickhouse, duckdb or victorialogs. Can be repeated. none measures Spoor alone." placeholder:"NAME"`
 	Only   string   `help:"Only queries whose name contains this text." placeholder:"TEXT"`
 	Dir    string   `help:"Directory for temporary data; the system's default if omitted." type:"path" placeholder:"DIR"`
-	Memory string   `help:"Memory limit of the server." default:"1024MiB" placeholder:"SIZE"`
+	Memory string   `help:"Memory limit of the server." default:"4GiB" placeholder:"SIZE"`
 
 	Live     bool          `help:"Measure Spoor as on a server that is never idle: without a final compaction, and while some events arrive."`
 	Patience time.Duration `help:"Skip further runs of a query if the first one takes longer than this." default:"60s"`

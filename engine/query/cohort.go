@@ -5,6 +5,7 @@ import (
 
 	"spoor/engine"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/source"
 	"spoor/index"
 )
 
@@ -30,8 +31,7 @@ func (e *Engine) MembersOf(ctx context.Context, cohort *parser.InCohort) (*Cohor
 	if err != nil {
 		return nil, err
 	}
-	x := e.open(ctx, q, view)
-	members, err := x.Cohort(cohort)
+	members, err := compute(ctx, e, q, view, e.now(), func(x *source.Source) (index.Bits, error) { return x.Cohort(cohort) })
 	if err != nil {
 		return nil, err
 	}

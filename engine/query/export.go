@@ -5,6 +5,7 @@ import (
 
 	"spoor/engine"
 	"spoor/engine/event"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kinds/events"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/result"
@@ -30,5 +31,7 @@ func (e *Engine) Rows(ctx context.Context, view *engine.View, q *parser.Query, y
 	if q.Kind != parser.KindEvents {
 		return result.Errorf("bad_query", "expected an `events` query to export, found a %s query", q.Kind)
 	}
-	return events.Each(e.open(ctx, q, view), yield)
+	return e.Memory().RunOnce(ctx, func(_ context.Context, memory *budget.Account) error {
+		return events.Each(e.shared.Open(ctx, memory, q, view, e.now()), yield)
+	})
 }

@@ -76,7 +76,6 @@ func TestLimitErrorsSayWhatToDo(t *testing.T) {
 		{func(l *query.Limits) { l.Groups = 50 }, "trend count of a by n" + may, "more than 50 groups"},
 		{func(l *query.Limits) { l.Groups = 50 }, "funnel a -> a by n" + may, "more than 50 groups"},
 		{func(l *query.Limits) { l.Groups = 50 }, "retention a -> a by n" + may, "more than 50 groups"},
-		{func(l *query.Limits) { l.Bytes = 100 }, "funnel a -> a -> a" + may, "more than 100 bytes of memory"},
 	} {
 		l := all
 		c.change(&l)

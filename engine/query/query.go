@@ -5,18 +5,19 @@ package query
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"iter"
+	"math"
 	"reflect"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
 
 	"spoor/engine"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/lru"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/result"
 	"spoor/engine/query/source"
 	"spoor/segment"
 )
@@ -24,22 +25,25 @@ import (
 // Nearest returns the most similar name, or "" if none is similar.
 func Nearest(name string, names iter.Seq[string]) string { return source.Nearest(name, names) }
 
-// DefaultLimits returns the documented limits. Queries and their caches each get a part of the memory that the Go runtime is allowed to use.
-func DefaultLimits() Limits { return limitsFor(debug.SetMemoryLimit(-1), runtime.GOMAXPROCS(0)) }
+// DefaultLimits returns the limits of a process that has set none.
+func DefaultLimits() Limits { return LimitsFor(budget.NewPool(min(4<<30, math.MaxInt))) }
 
-// limitsFor returns the limits of a process with so many bytes of memory.
-func limitsFor(memory int64, workers int) Limits {
+// LimitsFor returns the limits of queries that share a pool. Their caches take a quarter of its size in addition.
+func LimitsFor(memory *budget.Pool) Limits {
 	const (
-		part       = 4   // of the memory: for a query, and for all caches
-		rowBytes   = 160 // in all buffers of a worker, for paths
-		caches     = 2 + source.MergedCacheFactor
-		fewestRows = 128 << 10 // with fewer, neighboring ranges of persons decode too many blocks twice
+		rowBytes   = 200 // in all buffers of a worker, for paths
+		rowsPart   = 2   // of the memory of a query, for these buffers
+		caches     = 2 + source.MergedCacheFactor + source.PersonValuesFactor
+		fewestRows = 32 << 10 // with fewer, neighboring ranges of persons decode too many blocks twice
 		mostRows   = 1 << 20
 	)
+	workers := runtime.GOMAXPROCS(0)
+	rows := memory.PerQuery() / rowsPart / rowBytes
+	workers = min(workers, max(int(rows/fewestRows), 1))
 	return Limits{
-		Buckets: 20_000, Groups: 1_000_000, Bytes: 1 << 30, Workers: workers,
-		Cache: min(memory/part/caches, 32<<20),
-		Rows:  int(min(max(memory/part/rowBytes/int64(workers), fewestRows), mostRows)),
+		Buckets: 20_000, Groups: 1_000_000, Workers: workers, Memory: memory,
+		Cache: min(memory.Stats().Size/4/caches, 32<<20),
+		Rows:  int(min(max(rows/int64(workers), fewestRows), mostRows)),
 	}
 }
 
@@ -72,9 +76,23 @@ func New(store Store, limits Limits, now func() time.Time) *Engine {
 	}
 }
 
+// open returns a source whose memory is not counted, for work that has limits of its own.
 func (e *Engine) open(ctx context.Context, q *parser.Query, view *engine.View) *source.Source {
-	return e.shared.Open(ctx, q, view, e.now())
+	return e.shared.Open(ctx, nil, q, view, e.now())
 }
+
+// compute calls f with a source whose memory counts toward the pool, and again if it had to make room for other queries.
+func compute[T any](ctx context.Context, e *Engine, q *parser.Query, view *engine.View, now time.Time, f func(*source.Source) (T, error)) (T, error) {
+	var out T
+	err := e.Memory().Run(ctx, func(_ context.Context, memory *budget.Account) (err error) {
+		out, err = f(e.shared.Open(ctx, memory, q, view, now))
+		return err
+	})
+	return out, err
+}
+
+// Memory returns the pool of the engine's queries.
+func (e *Engine) Memory() *budget.Pool { return e.shared.Limits.Memory }
 
 // Options change how a query runs and, except for LeastPersons, not its result.
 type Options struct {
@@ -138,7 +156,11 @@ func (e *Engine) RunTogether(ctx context.Context, queries []*parser.Query, opt O
 
 func (e *Engine) runOn(ctx context.Context, view *engine.View, q *parser.Query, opt Options) (Result, error) {
 	start := time.Now()
-	x := e.open(ctx, q, view)
+	return compute(ctx, e, q, view, e.now(), func(x *source.Source) (Result, error) { return e.run(x, opt, start) })
+}
+
+func (e *Engine) run(x *source.Source, opt Options, start time.Time) (Result, error) {
+	q := x.Query
 	depends := q.Dependencies()
 	if opt.Partials || !opt.NoCache {
 		keepPartials(x, depends)
@@ -169,10 +191,8 @@ func (e *Engine) runOn(ctx context.Context, view *engine.View, q *parser.Query, 
 		return nil, err
 	}
 	if keep && len(x.Warned()) == 0 { // unknown names may be known with the next event
-		if size, ok := sizeOf(a); ok {
-			e.cache.Put(key, a, int64(len(key))+size)
-			a = copyOf(a)
-		}
+		e.cache.Put(key, a, int64(len(key)+2*result.JSONSize(a, int(e.shared.Limits.Cache))))
+		a = copyOf(a)
 	}
 	return a, nil
 }
@@ -211,7 +231,11 @@ func (e *Engine) Explain(ctx context.Context, q *parser.Query) (*Plan, error) {
 	}
 	defer view.Release()
 	rec.Stage("take a view", 0, 0)
-	x := e.open(ctx, q, view)
+	return compute(ctx, e, q, view, e.now(), func(x *source.Source) (*Plan, error) { return e.explain(x, rec, start) })
+}
+
+func (e *Engine) explain(x *source.Source, rec *source.StageRecorder, start time.Time) (*Plan, error) {
+	q := x.Query
 	keepPartials(x, q.Dependencies())
 	x.MinKept = segment.BlockRows
 	_, isCached := e.cache.Get(cacheKey(x, q.Dependencies()))
@@ -276,12 +300,6 @@ func copyOf(a Result) Result {
 	c := reflect.New(reflect.TypeOf(a).Elem())
 	c.Elem().Set(reflect.ValueOf(a).Elem())
 	return c.Interface().(Result)
-}
-
-// sizeOf estimates the memory of a result from its JSON.
-func sizeOf(a Result) (int64, bool) {
-	data, err := json.Marshal(a)
-	return 2 * int64(len(data)), err == nil
 }
 
 func milliseconds(since time.Time) float64 { return float64(time.Since(since).Microseconds()) / 1000 }

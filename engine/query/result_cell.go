@@ -28,8 +28,12 @@ func (e *Engine) Persons(ctx context.Context, q *parser.Query, at ResultCell) (*
 		return nil, err
 	}
 	defer view.Release()
-	x := e.open(ctx, q, view)
+	return compute(ctx, e, q, view, e.now(), func(x *source.Source) (*UsersResult, error) { return e.persons(x, at, start) })
+}
+
+func (e *Engine) persons(x *source.Source, at ResultCell, start time.Time) (_ *UsersResult, err error) {
 	defer e.begin(x, "")()
+	q := x.Query
 	var found *source.CellPersons
 	switch q.Kind {
 	case parser.KindFunnel:

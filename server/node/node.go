@@ -20,9 +20,12 @@ import (
 	"spoor/cluster/datadir"
 	"spoor/cluster/membership"
 	"spoor/engine"
+	"spoor/engine/query"
+	"spoor/engine/query/budget"
 	"spoor/internal/encrypted"
 	"spoor/internal/sockets"
 	"spoor/internal/vfs"
+	"spoor/segment"
 	"spoor/server"
 	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
@@ -45,6 +48,7 @@ type Config struct {
 	Logger   *slog.Logger // default: discard
 
 	MemoryBytes int64         // for recent events and caches
+	QueryMemory *budget.Pool  // of all projects; default: that of query.DefaultLimits
 	FlushRows   int           // events after which the memtable is written to a file
 	EraseWithin time.Duration // how long deleted data may stay in files
 	BackupDir   string        // for POST /api/admin/backup; "" allows none
@@ -152,7 +156,11 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		}
 		n.maintenance.KeepBackups(backups, cfg.EraseWithin, n.log)
 	}
-	runner := queries.NewRunner(n.store)
+	limits := query.LimitsFor(cfg.QueryMemory)
+	if cfg.project != nil {
+		limits.Cache /= projectMemoryShare
+	}
+	runner := queries.NewRunner(n.store, limits)
 	n.archive = cfg.Archive.open(cfg, fsys, runner)
 	n.openACME()
 	options := n.httpOptions()
@@ -175,10 +183,15 @@ func (n *Node) openEngine() (err error) {
 	cfg := &n.cfg
 	offloading := cfg.Archive.offloadOptions(n.fs)
 	offloading.Claim = n.owner.claim
+	var cache *segment.Cache
+	if cfg.project != nil {
+		cache = cfg.project.parent.db.Cache()
+	}
 	n.db, err = engine.Open(filepath.Join(cfg.DataDir, datadir.StoreDir), engine.Options{
 		FS:          n.fs,
 		Logger:      n.log,
 		MemoryBytes: cfg.MemoryBytes,
+		Cache:       cache,
 		FlushRows:   cfg.FlushRows,
 		EraseWithin: cfg.EraseWithin,
 		OnFatal:     cfg.OnFatal,
@@ -237,6 +250,9 @@ func (n *Node) rename(from, to string) error {
 }
 
 func (c *Config) setDefaults() {
+	if c.QueryMemory == nil {
+		c.QueryMemory = query.DefaultLimits().Memory
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -305,6 +321,7 @@ func (n *Node) httpOptions() server.Options {
 	o.Logger = n.log
 	o.Cluster = Peers{Membership: n.members, Checker: n.checks.checker}
 	o.BodyMemory = n.cfg.MemoryBytes / 4
+	o.QueryMemory = n.cfg.QueryMemory
 	o.Certificates = n.certificates
 	if n.certificate != nil {
 		o.TLS = n.certificate.Config()

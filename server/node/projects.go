@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// minProjectMemory is the memory of a project for recent events and caches; it gets a quarter of the default project's.
+	// minProjectMemory is the memory of a project for recent events; it gets a quarter of the default project's, and shares its cache.
 	minProjectMemory   = 32 << 20
 	projectMemoryShare = 4
 	// projectCacheShare is the same for the disk space for days in object storage.

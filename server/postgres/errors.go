@@ -10,6 +10,7 @@ import (
 	"github.com/jeroenrinzema/psql-wire/codes"
 	wireerrors "github.com/jeroenrinzema/psql-wire/errors"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/sql"
 )
 
@@ -39,7 +40,7 @@ func explain(err error) error {
 	switch {
 	case errors.As(err, &wrong):
 		return wireerrors.WithHint(wireerrors.WithCode(err, codeSyntax), wrong.Hint)
-	case errors.As(err, &tooMuch):
+	case errors.As(err, &tooMuch), errors.Is(err, budget.ErrCrowded):
 		return wireerrors.WithCode(err, codes.OutOfMemory)
 	case errors.Is(err, context.DeadlineExceeded):
 		return failure(codes.QueryCanceled, "canceling statement due to statement timeout")

@@ -114,7 +114,7 @@ type ingestCmd struct {
 	CrashEvents int64 `help:"Number of events to send before the server is killed." default:"250000" placeholder:"N"`
 
 	Dir     string   `help:"Directory for temporary data; the system's default if omitted." type:"path" placeholder:"DIR"`
-	Memory  byteSize `help:"Memory limit of the server." default:"256MiB" placeholder:"SIZE"`
+	Memory  byteSize `help:"Memory limit of the server." default:"1GiB" placeholder:"SIZE"`
 	Profile string   `help:"Write a CPU profile of the server's first run." type:"path" placeholder:"FILE"`
 	Remote  bool     `help:"Measure the running server of --server. Its memory, CPU, disk and start times are not measured."`
 	JSON    bool     `help:"Print the results as JSON." name:"json"`

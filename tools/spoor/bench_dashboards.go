@@ -18,7 +18,7 @@ type benchDashboardsCmd struct {
 	Metrics  int           `help:"Number of live metrics to follow, with up to 20 groups each; 0 skips them." default:"50" placeholder:"N"`
 	Duration time.Duration `help:"Length of each part of the measurement." default:"10s"`
 	Dir      string        `help:"Directory for temporary data; the system's default if omitted." type:"path" placeholder:"DIR"`
-	Memory   byteSize      `help:"Memory limit of the server." default:"1024MiB" placeholder:"SIZE"`
+	Memory   byteSize      `help:"Memory limit of the server." default:"4GiB" placeholder:"SIZE"`
 	Profile  string        `help:"Write a CPU profile of the server." type:"path" placeholder:"FILE"`
 	JSON     bool          `help:"Print JSON." name:"json"`
 }

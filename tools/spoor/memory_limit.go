@@ -1,105 +1,116 @@
 package main
 
 import (
-	"bufio"
-	"os"
-	"path/filepath"
+	"context"
+	"log/slog"
 	"runtime/debug"
 	"runtime/metrics"
-	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"spoor/engine/query/budget"
+	"spoor/server/core/tasks"
 )
 
 const (
-	// containerShare of a container's memory is the limit from which on Go collects garbage more often.
+	// minMemory is the least with which a server can decode one request of the largest size.
+	minMemory = 128 << 20
+	// Without --memory, the server takes these shares of a container, or else of the machine, which it may share with others.
 	containerShare = 0.9
-	// outsideHeapBytes of a small container stay free for what Go does not count: the program, sockets, and SQLite.
-	outsideHeapBytes = 192 << 20
-	// memoryFactor times --memory is that limit without a container: request bodies, queries and garbage
-	// need memory, too.
-	memoryFactor = 4
-	// cgroup version 1 reports at least noLimit if there is no limit.
-	noLimit = 1 << 60
+	machineShare   = 0.5
+	// unknownMemory is the limit if neither can be found out.
+	unknownMemory = 1 << 30
+	// defaultStoreBytes is the most that recent events and caches take without --memory. Beyond it, the page cache does as well.
+	defaultStoreBytes = 256 << 20
 )
 
-// limitMemory sets the soft memory limit of the Go runtime for a --memory in bytes, until stop is called.
-func limitMemory(memory int64) (stop func()) {
-	if group, ok := containerMemory("/proc/self/cgroup", "/sys/fs/cgroup"); ok {
-		debug.SetMemoryLimit(containerLimit(group))
-		return func() {}
+// memoryPlan divides the memory of the process. All fields are bytes.
+type memoryPlan struct {
+	total int64
+	// heap is the limit of the Go runtime. The rest is for the program, sockets, and SQLite.
+	heap int64
+	// Parts of the heap. The third part is for request bodies, compactions, persons, and the caches of queries.
+	store, queries int64
+	// isHard is set if the kernel kills the process beyond the total.
+	isHard bool
+}
+
+// planMemory divides the value of --memory, or without one a share of what there is.
+func planMemory(flag int64) memoryPlan {
+	available, isHard := availableMemory()
+	p := divideMemory(flag, available)
+	p.isHard = isHard && p.total >= available
+	return p
+}
+
+func divideMemory(flag, available int64) memoryPlan {
+	total := max(flag, minMemory)
+	store := total / 4
+	if flag == 0 {
+		total = max(available, minMemory)
+		store = min(total/4, defaultStoreBytes)
 	}
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	adjust := func() {
-		metrics.Read(live)
-		debug.SetMemoryLimit(memoryLimit(memory, int64(live[0].Value.Uint64())))
+	return memoryPlan{total: total, heap: total / 4 * 3, store: store, queries: total / 4}
+}
+
+// availableMemory returns the default for --memory, and whether it comes from a limit that the kernel enforces.
+func availableMemory() (bytes int64, isHard bool) {
+	bytes = unknownMemory
+	machine, err := memlimit.FromSystem()
+	if err == nil {
+		bytes = int64(machineShare * float64(machine))
 	}
-	adjust()
-	stopped := make(chan struct{})
-	var adjusting sync.WaitGroup
-	adjusting.Go(func() {
-		for seconds := time.Tick(time.Second); ; {
-			select {
-			case <-seconds:
-				adjust()
-			case <-stopped:
+	if container, err := memlimit.FromCgroup(); err == nil && container < machine {
+		bytes, isHard = int64(containerShare*float64(container)), true
+	}
+	if limit, ok := resourceLimit(); ok && limit < bytes {
+		return limit, true
+	}
+	return bytes, isHard
+}
+
+// enforce makes the garbage collector keep the heap within its limit, and ends queries that drive it beyond, until stop is called.
+// With keepsRuntimeLimit, the operator has set GOMEMLIMIT.
+//
+// The IDs of persons and the filters of eventIds grow with the data. If they fill the heap, the server would collect garbage all the
+// time. So unless the kernel would kill it, it takes more, and warns.
+func (p memoryPlan) enforce(queries *budget.Pool, log *slog.Logger, keepsRuntimeLimit bool) (stop func()) {
+	const interval, warnEvery = 20 * time.Millisecond, 10 * time.Minute
+	ctx, cancel := context.WithCancel(context.Background())
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		var warned time.Time
+		for limit := int64(0); ; {
+			metrics.Read(sample)
+			live := int64(sample[0].Value.Uint64())
+			queries.Watch(live, p.heap-p.heap/8)
+			kept := live - queries.Stats().Used
+			if next := p.heapLimit(kept); next != limit && !keepsRuntimeLimit {
+				limit = next
+				debug.SetMemoryLimit(limit)
+			}
+			if kept > p.heap && time.Since(warned) > warnEvery {
+				warned = time.Now()
+				log.Warn("the server needs more memory than its limit; raise --memory", "heap_bytes", live, "limit_bytes", p.total)
+			}
+			if !tasks.Sleep(ctx, interval) {
 				return
 			}
 		}
 	})
 	return func() {
-		close(stopped)
-		adjusting.Wait()
+		cancel()
+		watching.Wait()
 	}
 }
 
-// memoryLimit returns the limit without a container, in bytes. It stays above what is in use: the ids of people and the
-// filters of eventIds grow with the data, and under a limit that they fill, the server would collect garbage all the time.
-func memoryLimit(memory, inUse int64) int64 {
-	return max(memoryFactor*memory+256<<20, inUse+inUse/2)
-}
-
-// containerLimit returns the limit in a container with that many bytes.
-func containerLimit(container int64) int64 {
-	return min(int64(containerShare*float64(container)), max(container-outsideHeapBytes, container/2))
-}
-
-// containerMemory returns the smallest memory limit of the control groups of this process and their
-// parents; ok is false if there is none.
-func containerMemory(self, root string) (limit int64, ok bool) {
-	f, err := os.Open(self)
-	if err != nil {
-		return 0, false
+// heapLimit returns the limit of the runtime if so many bytes are in use apart from queries.
+func (p memoryPlan) heapLimit(kept int64) int64 {
+	if p.isHard {
+		return p.heap
 	}
-	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		// Version 2 has one line "0::/group". Version 1 has one for each controller, such as "4:memory:/group".
-		_, rest, _ := strings.Cut(lines.Text(), ":")
-		controllers, group, found := strings.Cut(rest, ":")
-		top := root
-		file := "memory.max"
-		switch {
-		case !found:
-			continue
-		case slices.Contains(strings.Split(controllers, ","), "memory"):
-			top = filepath.Join(root, "memory")
-			file = "memory.limit_in_bytes"
-		case controllers != "":
-			continue
-		}
-		for dir := filepath.Join(top, group); strings.HasPrefix(dir, top); dir = filepath.Dir(dir) {
-			text, err := os.ReadFile(filepath.Join(dir, file))
-			if err != nil {
-				continue
-			}
-			n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-			if err == nil && n < noLimit && (!ok || n < limit) {
-				limit = n
-				ok = true
-			}
-		}
-	}
-	return limit, ok
+	return max(p.heap, kept+kept/4)
 }

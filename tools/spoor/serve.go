@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"spoor/engine/query/budget"
 	"spoor/internal/sockets"
 	"spoor/server"
 	"spoor/server/access/members"
@@ -45,7 +46,7 @@ type serveCmd struct {
 
 	OIDC oidcFlags `embed:"" prefix:"oidc-"`
 
-	Memory      byteSize      `help:"Memory for recent events and caches." default:"256MiB" placeholder:"SIZE"`
+	Memory      byteSize      `help:"Memory limit of the server, at least 128MiB. Queries share a quarter of it. Default: 90% of the container's memory, or half of the machine's." placeholder:"SIZE"`
 	EraseWithin time.Duration `help:"How long deleted data may stay in files. Queries ignore it at once." default:"24h" placeholder:"TIME"`
 	FlushRows   int           `help:"Write recent events to a file after this many." default:"262144" placeholder:"N"`
 
@@ -146,9 +147,12 @@ func (c *serveCmd) Run(ctx context.Context, env *environment) (err error) {
 	if cfg.Authorities, err = env.authorities(); err != nil {
 		return err
 	}
-	if env.Getenv("GOMEMLIMIT") == "" {
-		defer limitMemory(int64(c.Memory))()
+	if c.Memory != 0 && c.Memory < minMemory {
+		cfg.Logger.Warn("--memory limits the whole server, which needs more; using " + byteSize(minMemory).String())
 	}
+	plan := planMemory(int64(c.Memory))
+	cfg.MemoryBytes, cfg.QueryMemory = plan.store, budget.NewPool(plan.queries)
+	defer plan.enforce(cfg.QueryMemory, cfg.Logger, env.Getenv("GOMEMLIMIT") != "")()
 	defer exitOnSecondSignal(ctx, cfg.Logger)()
 	n, err := node.Open(ctx, cfg)
 	if err == nil {
@@ -210,9 +214,8 @@ func tryListen(address string) error {
 
 // config checks the flags and translates them.
 func (c *serveCmd) config(env *environment) (node.Config, error) {
-	if c.FlushRows < 1 || c.Memory < 32<<20 {
-		return node.Config{}, fmt.Errorf("--flush-rows must be at least 1 and --memory at least 32MiB, got %d and %s",
-			c.FlushRows, c.Memory)
+	if c.FlushRows < 1 {
+		return node.Config{}, fmt.Errorf("--flush-rows must be at least 1, got %d", c.FlushRows)
 	}
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		return node.Config{}, fmt.Errorf("--listen must be HOST:PORT, such as %s, got %q", defaultAddress, c.Listen)
@@ -237,7 +240,6 @@ func (c *serveCmd) config(env *environment) (node.Config, error) {
 		Listen:      c.Listen,
 		Version:     build().Version,
 		Logger:      log,
-		MemoryBytes: int64(c.Memory),
 		FlushRows:   c.FlushRows,
 		EraseWithin: c.EraseWithin,
 		BackupDir:   c.BackupDir,

@@ -90,7 +90,7 @@ func (m *machine) launch() error {
 	fmt.Fprintf(log, "--- %s starts %s\n", time.Now().Format(time.TimeOnly), m.binary)
 	args := append([]string{
 		m.binary, "serve", "--data", m.data(), "--node-id", m.name(), "--listen", address(m.number) + ":7480",
-		"--admin-key", adminKey, "--memory", "128MiB", "--flush-rows", "20000", "--backup-dir", filepath.Join(m.disk.path, "backups"),
+		"--admin-key", adminKey, "--memory", "460MiB", "--flush-rows", "20000", "--backup-dir", filepath.Join(m.disk.path, "backups"),
 	}, append(m.encryption(), m.flags...)...)
 	if m.number != here {
 		args = append([]string{"nsenter", "--net=/run/netns/" + namespace(m.number)}, args...)

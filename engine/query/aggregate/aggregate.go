@@ -13,6 +13,7 @@ import (
 	"slices"
 	"sync"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 )
 
@@ -63,16 +64,13 @@ type State interface {
 	Merge(i int, from State, j int)
 	// Value finishes a cell with so many events, with or without a value. ok is false if there is no result.
 	Value(i int, events int64) (v float64, ok bool)
+	// Bytes estimates the most memory that so many cells need for so many rows in all. It is reserved before they are added.
+	Bytes(cells, rows int) int
 }
 
 // BlockAdder is a State that is faster if all rows belong to one cell. AddBlock may change the rows.
 type BlockAdder interface {
 	AddBlock(i int, rows *Rows)
-}
-
-// Growing is a State whose memory grows with its rows. Caches need to know.
-type Growing interface {
-	Bytes() int64
 }
 
 // Rows are the inputs of some events. Only those that the aggregate needs are set.
@@ -94,6 +92,7 @@ type Spec struct {
 	Persons int                        // the number of all persons
 	Name    func(person uint32) string // for TimedNumbers
 	Values  Dictionary                 // for Values
+	Memory  *budget.Account
 }
 
 // Dictionary numbers values from 1. Its type must be registered with encoding/gob.
@@ -141,26 +140,58 @@ func (s Spec) Of(numbers []float64) (v float64, ok bool) {
 type Cells struct {
 	Events []int64
 	State  State
+
+	memory   *budget.Account
+	rows     int // that were added or merged
+	reserved int // bytes
 }
 
 // NewCells returns no cells.
 func NewCells(spec *Spec) Cells {
 	if spec.PerPerson != "" {
-		return Cells{State: newPerPerson(spec)}
+		return Cells{State: newPerPerson(spec), memory: spec.Memory}
 	}
-	return Cells{State: definitions[spec.Func].New(spec)}
+	return Cells{State: definitions[spec.Func].New(spec), memory: spec.Memory}
 }
 
 // Grow makes room for at least so many cells.
 func (c *Cells) Grow(cells int) {
 	if cells > len(c.Events) {
+		c.memory.Grow(&c.reserved, c.bytes(cells, c.rows), budget.Cells)
 		c.Events = kernel.Lengthen(c.Events, cells)
 		c.State.Grow(cells)
 	}
 }
 
+// Expect reserves memory for more rows. Only callers of the State itself need it.
+func (c *Cells) Expect(rows int) {
+	c.rows += rows
+	c.memory.Grow(&c.reserved, c.Bytes(), budget.Values)
+}
+
+// Bytes estimates the memory of the cells.
+func (c *Cells) Bytes() int { return c.bytes(len(c.Events), c.rows) }
+
+func (c *Cells) bytes(cells, rows int) int {
+	return cellBytes[int64](cells) + c.State.Bytes(cells, rows)
+}
+
+// cellBytes returns the memory of a slice that kernel.Lengthen has grown.
+func cellBytes[T any](cells int) int { return budget.SizeOf[T](cells) * 3 / 2 }
+
+// Release stops counting the memory of the cells, because they are no longer used, or somebody else counts it. Nothing can be added
+// afterwards.
+func (c *Cells) Release() {
+	c.memory.Release(c.reserved)
+	c.memory = nil
+	if s, ok := c.State.(*PerPerson); ok {
+		s.Inner.Release()
+	}
+}
+
 // Add adds row r to cell at[r].
 func (c *Cells) Add(at []uint32, rows *Rows) {
+	c.Expect(len(at))
 	if rows.Counted != nil {
 		countEach(c.Events, rows.Counted)
 	} else {
@@ -171,6 +202,7 @@ func (c *Cells) Add(at []uint32, rows *Rows) {
 
 // Merge adds cell j of other cells to cell i.
 func (c *Cells) Merge(i int, from *Cells, j int) {
+	c.Expect(int(from.Events[j]))
 	c.Events[i] += from.Events[j]
 	c.State.Merge(i, from.State, j)
 }

@@ -27,7 +27,7 @@ func newPart(spec aggregate.Spec) *part {
 	p := &part{spec: spec}
 	p.spec.Persons = persons
 	p.spec.Name = func(person uint32) string { return fmt.Sprint(person) }
-	p.spec.Values = scan.NewGroups()
+	p.spec.Values = scan.NewGroups(nil)
 	p.Cells = aggregate.NewCells(&p.spec)
 	p.Grow(cells)
 	return p

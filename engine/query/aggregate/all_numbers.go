@@ -28,10 +28,8 @@ func (s *AllNumbers) Add(at []uint32, rows *Rows) {
 // Merge implements State.
 func (s *AllNumbers) Merge(i int, from State, j int) { s.Lists[i].Merge(from.(Lister).List(j)) }
 
-// Bytes implements Growing.
-func (s *AllNumbers) Bytes() (n int64) {
-	for i := range s.Lists {
-		n += 16 * int64(s.Lists[i].Count) // lists are at least half full
-	}
-	return n
+// Bytes implements State.
+func (s *AllNumbers) Bytes(cells, rows int) int {
+	const firstPiece = 96
+	return cellBytes[kernel.Floats](cells) + firstPiece*min(cells, rows) + 16*rows // lists are at least half full
 }

@@ -12,3 +12,5 @@ func (*count) Grow(int)                                  {}
 func (*count) Add([]uint32, *Rows)                       {}
 func (*count) Merge(int, State, int)                     {}
 func (*count) Value(_ int, events int64) (float64, bool) { return float64(events), true }
+
+func (*count) Bytes(int, int) int { return 0 }

@@ -14,7 +14,6 @@ var _ = define(Distinct, Definition{Input: Values, ShowsNoEvent: true, Rank: 14,
 type distinct struct {
 	Sets   []kernel.OrdinalSet
 	Values Dictionary
-	added  int64
 	// imported translates the numbers of the dictionary that was merged last; 0 for those that were not needed yet.
 	imported     []uint32
 	importedFrom Dictionary
@@ -26,7 +25,6 @@ func (s *distinct) Add(at []uint32, rows *Rows) {
 	n := s.Values.Len()
 	for r, number := range rows.Values[:len(at)] {
 		if number != 0 {
-			s.added++
 			s.Sets[at[r]].N = n
 			s.Sets[at[r]].Add(number)
 		}
@@ -35,7 +33,6 @@ func (s *distinct) Add(at []uint32, rows *Rows) {
 
 func (s *distinct) AddBlock(i int, rows *Rows) {
 	numbers := slices.DeleteFunc(rows.Values, func(number uint32) bool { return number == 0 })
-	s.added += int64(len(numbers))
 	s.Sets[i].N = s.Values.Len()
 	s.Sets[i].AddAll(numbers)
 }
@@ -62,4 +59,6 @@ func (s *distinct) Merge(i int, from State, j int) {
 
 func (s *distinct) Value(i int, _ int64) (float64, bool) { return float64(s.Sets[i].Count()), true }
 
-func (s *distinct) Bytes() int64 { return 16 * s.added }
+func (s *distinct) Bytes(cells, rows int) int {
+	return cellBytes[kernel.OrdinalSet](cells) + kernel.OrdinalSetBytes(cells, rows, s.Values.Len())
+}

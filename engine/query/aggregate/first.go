@@ -77,3 +77,5 @@ func (s *chosen) Merge(i int, from State, j int) { s.choose(&s.Cells[i], &from.(
 func (s *chosen) Value(i int, _ int64) (float64, bool) {
 	return s.Cells[i].Number, s.Cells[i].Event != ""
 }
+
+func (s *chosen) Bytes(cells, _ int) int { return cellBytes[timedNumber](cells) }

@@ -40,3 +40,5 @@ func (s *extremes) Merge(i int, from State, j int) {
 }
 
 func (s *extremes) Value(i int, _ int64) (float64, bool) { return s.Cells[i].Number, s.Cells[i].IsSet }
+
+func (s *extremes) Bytes(cells, _ int) int { return cellBytes[extreme](cells) }

@@ -132,3 +132,9 @@ func (s *PerPerson) Persons(i int) []uint32 { return s.Cells[i].Persons }
 
 // Slot returns the cell of Inner that has the value of a person in a cell, or an empty one.
 func (s *PerPerson) Slot(i int, person uint32) uint32 { return s.Cells[i].find(person) }
+
+// Bytes implements State. Inner counts its own. Most rows are of persons who have a slot, so slots are counted a block late.
+func (s *PerPerson) Bytes(cells, _ int) int {
+	const mapBytes, slotBytes = 128, 48
+	return cellBytes[slots](cells) + mapBytes*min(cells, int(s.used)) + slotBytes*int(s.used)
+}

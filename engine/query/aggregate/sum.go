@@ -43,3 +43,6 @@ func (s *Sums) Merge(i int, from State, j int) {
 
 // Value implements State.
 func (s *Sums) Value(i int, _ int64) (float64, bool) { return s.Totals[i].Value(), true }
+
+// Bytes implements State.
+func (s *Sums) Bytes(cells, _ int) int { return cellBytes[kernel.Sum](cells) + cellBytes[int64](cells) }

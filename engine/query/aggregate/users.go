@@ -34,3 +34,8 @@ func (s *PersonSets) Merge(i int, from State, j int) {
 
 // Value implements State.
 func (s *PersonSets) Value(i int, _ int64) (float64, bool) { return float64(s.Sets[i].Count()), true }
+
+// Bytes implements State.
+func (s *PersonSets) Bytes(cells, rows int) int {
+	return cellBytes[kernel.OrdinalSet](cells) + kernel.OrdinalSetBytes(cells, rows, s.persons)
+}

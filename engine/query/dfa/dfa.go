@@ -42,6 +42,9 @@ const (
 	maxInstructions = 256
 )
 
+// MaxBytes is the most memory that a matcher keeps.
+const MaxBytes = maxStates * 256
+
 type automaton struct {
 	next  [][256]state // by state and byte
 	atEnd []state      // by state: the result if the text ends there

@@ -236,7 +236,7 @@ func (r *reader) readValues(f *stream, s *segment.Section, from, to int) error {
 	case f.TakesValues():
 		r.groups = slices.Grow(r.groups[:0], n)[:n]
 		if f.groups == nil {
-			f.groups = scan.NewGroups()
+			f.groups = scan.NewGroups(nil)
 		}
 		return f.groups.Read(&r.w, s, f.value, r.groups, from, to)
 	}

@@ -33,6 +33,7 @@ func (c *Chain) anyOrder(events []Event) {
 			continue // the window only lost events, so it cannot go deeper
 		}
 		last = end
+		c.rules.Memory.Check()
 		c.window = c.window[:0]
 		fill(events, i, end)
 	}

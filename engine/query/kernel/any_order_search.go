@@ -224,9 +224,7 @@ func (c *anySearch) ended() bool {
 
 // name returns a key for everything that decides how the chain can continue.
 func (c *anySearch) name(at int) string {
-	if len(c.depths)+len(c.goods)+len(c.rests) > c.maxStates {
-		panic(ErrSearch)
-	}
+	c.countStates(len(c.rests), at)
 	mask := uint64(0)
 	for k, e := range c.served {
 		if e >= 0 {

@@ -1,6 +1,10 @@
 package kernel
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"spoor/engine/query/budget"
+)
 
 // Event is an event of one person.
 type Event struct {
@@ -41,6 +45,8 @@ type Rules struct {
 	StrictExclusions bool
 	// OnlyTimes leaves Result.Events out. Not for exclusions.
 	OnlyTimes bool
+	// Memory counts the states, and ends the work for a person with very many events when the query ends.
+	Memory *budget.Account
 }
 
 // Chain finds the longest series of events that match the steps, for one person, session or value. Like Funnel, it
@@ -49,15 +55,16 @@ type Rules struct {
 // Events with the same time can have any order. A group of them extends a chain from step i to step j if the
 // matcher finds different events for the steps i+1 to j.
 type Chain struct {
-	rules  Rules
-	live   []state
-	next   []state
-	fresh  []state // chains that passed the From of an exclusion in this group
-	flush  []state // strict: chains that can continue in the next group
-	nodes  []node
-	match  matcher
-	window []int
-	res    Result
+	rules    Rules
+	live     []state
+	next     []state
+	fresh    []state // chains that passed the From of an exclusion in this group
+	flush    []state // strict: chains that can continue in the next group
+	nodes    []node
+	match    matcher
+	window   []int
+	res      Result
+	reserved int // bytes
 }
 
 // state is the best chain at a step.
@@ -115,6 +122,7 @@ func reset(s []state) {
 
 // Run takes events ordered by time. The result is valid until the next call.
 func (c *Chain) Run(events []Event) *Result {
+	c.rules.Memory.Check()
 	c.res.Reached = 0
 	c.res.Depth = 0
 	c.res.LastStart = none
@@ -149,6 +157,7 @@ func (c *Chain) Run(events []Event) *Result {
 		if n := c.group(events, i, j); n >= 0 {
 			best = n
 		}
+		c.rules.Memory.Grow(&c.reserved, 2*budget.SizeOf[node](len(c.nodes)), budget.Events)
 		i = j
 	}
 	if !c.rules.OnlyTimes {

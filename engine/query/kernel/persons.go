@@ -17,6 +17,9 @@ type OrdinalSet struct {
 // OrdinalSetOf returns a set that takes over a bitmap.
 func OrdinalSetOf(bits index.Bits) OrdinalSet { return OrdinalSet{N: len(bits) * 64, Bits: bits} }
 
+// OrdinalSetBytes returns the most memory that the lists and bitmaps of some sets need for so many calls of Add in all. n is their N.
+func OrdinalSetBytes(sets, added, n int) int { return min(8*added, sets*max(n/4, 512)) }
+
 // Add adds an ordinal, which must be below N.
 func (s *OrdinalSet) Add(ordinal uint32) {
 	if s.Bits != nil {

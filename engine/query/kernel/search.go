@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
+
+	"spoor/engine/query/budget"
 )
 
 // ErrSearch means that a unit has too many chains to try all.
@@ -14,6 +16,9 @@ var ErrSearch = errors.New("the chains are too many to be searched")
 
 // maxStates limits the memory and time for the chains from one event.
 const maxStates = 1 << 20
+
+// maxRecursion limits the events of a chain in any order. A stack that overflows ends the process.
+const maxRecursion = 1 << 17
 
 // Search finds the best chain of one unit by trying all of them. It handles what Chain cannot: optional steps, and
 // exclusions where a chain that looks worse can become the best later.
@@ -25,7 +30,8 @@ type Search struct {
 	hold     bool   // chains hold one value of Event.Hold, not 0
 	required uint64 // steps that no chain passes by
 
-	maxStates int
+	maxStates                  int
+	reserved, reservedForTries int // bytes
 
 	events []Event
 	first  int // the event that chains begin with
@@ -79,6 +85,7 @@ func (s *Search) Run(events []Event) (*Result, error) {
 	o.LastStart = none
 	o.OnlyFirst = s.oneAtATime(events)
 	if o.OnlyFirst {
+		s.rules.Memory.Grow(&s.reserved, 16*len(events)*s.rules.Steps, budget.Events)
 		s.simple.run(events, &s.rules, o)
 		return o, nil
 	}
@@ -102,6 +109,7 @@ func (s *Search) tryAll(events []Event) (*Result, error) {
 		}
 		t := events[i].Time
 		tries = append(tries, a)
+		s.rules.Memory.Grow(&s.reservedForTries, len(tries)*(96+8*s.rules.Steps), budget.Events)
 		o.LastStart = max(o.LastStart, t)
 		if a.depth > o.Depth || a.depth == o.Depth && (a.end < o.End || a.end == o.End && t > o.Start) {
 			o.Depth = a.depth
@@ -161,6 +169,7 @@ func (s *Search) fits(e int) bool { return !s.hold || s.events[e].Hold == s.even
 
 // try finds the deepest chains from one event.
 func (s *Search) try(first int) (a attempt, chain []int, err error) {
+	s.rules.Memory.Check()
 	s.first = first
 	t := s.events[first].Time
 	for s.lo = first; s.lo > 0 && s.events[s.lo-1].Time == t; s.lo-- {
@@ -222,11 +231,20 @@ func (s *Search) lastRequired(n int) int {
 // have counts the required steps up to step k.
 func (s *Search) have(k int) int { return bits.OnesCount64(s.required & (2<<k - 1)) }
 
-// state returns a key for everything that decides how the chain can continue after step k.
-func (s *Search) state(k int) string {
-	if len(s.depths)+len(s.goods)+len(s.bests) > s.maxStates {
+// countStates is called before each new state. bests is the number of best continuations, and depth that of the recursion.
+func (s *Search) countStates(bests, depth int) {
+	const stateBytes, frameBytes = 96, 2 << 10
+	states := len(s.depths) + len(s.goods) + bests
+	if states > s.maxStates || depth > maxRecursion {
 		panic(ErrSearch)
 	}
+	s.rules.Memory.Check()
+	s.rules.Memory.Grow(&s.reserved, (states+len(s.seen))*(stateBytes+len(s.key))+depth*frameBytes, budget.Events)
+}
+
+// state returns a key for everything that decides how the chain can continue after step k.
+func (s *Search) state(k int) string {
+	s.countStates(len(s.bests), 0)
 	s.key = binary.AppendUvarint(s.key[:0], uint64(k))
 	at := s.events[s.chain[k]].Time
 	s.key = binary.AppendUvarint(s.key, uint64(s.chain[k]))
@@ -297,6 +315,7 @@ func (s *Search) longer(k int, yield func(step int)) {
 			if x.Steps>>step&1 == 0 || !s.fits(e) || slices.Contains(s.chain[:k+1], e) {
 				continue
 			}
+			s.rules.Memory.Check()
 			if s.rules.Order == Strict {
 				if !s.adjacent(k, from, e) {
 					continue

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"weak"
 
-	"spoor/engine/query/aggregate"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/engine/query/source"
@@ -15,8 +15,9 @@ import (
 
 // keptCells are the values of a range of rows, for the periods that it touches. They must not be changed.
 type keptCells struct {
-	groups *scan.Tuples
-	cells  *Cells
+	moreMembers int
+	groups      *scan.Tuples
+	cells       *Cells
 }
 
 // divideRanges returns the ranges whose values are kept, and the others. Reading a few rows again takes less time than keeping
@@ -108,6 +109,8 @@ func addKept(x *source.Source, out *Cells, groups *scan.Tuples, m Measurement, r
 		}
 		x.Counters.Kept.Add(int64(parts[i].To - parts[i].From))
 	}
+	fresh := x.Memory.Sub() // what is read here
+	defer fresh.Reset()
 	err := x.Parallel(make([]scan.Persons, len(missing)), func(i int, w *scan.Worker) error {
 		p := missing[i]
 		one := m
@@ -125,8 +128,13 @@ func addKept(x *source.Source, out *Cells, groups *scan.Tuples, m Measurement, r
 		if r.dictionary() != nil {
 			strs += r.dictionary().Freeze()
 		}
-		p.found = &keptCells{r.Groups, r.Cells}
-		if bytes := strs + p.found.bytes(); bytes <= maxKeptBytes {
+		r.Release()
+		r.spec.Memory = nil
+		r.Close()
+		p.found = &keptCells{r.moreMembers(), r.Groups, r.Cells}
+		bytes := strs + p.found.bytes()
+		fresh.Reserve(int(bytes), budget.Cells)
+		if bytes <= maxKeptBytes {
 			x.Kept.Put(p.key, p.found, bytes+int64(len(p.key.Measure)+len(p.key.Periods)))
 		}
 		return nil
@@ -136,16 +144,11 @@ func addKept(x *source.Source, out *Cells, groups *scan.Tuples, m Measurement, r
 	}
 	for i := range parts {
 		found := parts[i].found
+		out.Expect(found.moreMembers)
 		out.MergeGroups(groups, parts[i].first, found.cells, found.groups)
 	}
 	return x.CheckGroups(groups)
 }
 
 // bytes estimates the memory of the values.
-func (p *keptCells) bytes() int64 {
-	n := int64(2048 + 128*p.groups.Len() + 64*len(p.cells.Events))
-	if state, ok := p.cells.State.(aggregate.Growing); ok {
-		n += state.Bytes()
-	}
-	return n
-}
+func (p *keptCells) bytes() int64 { return int64(2048 + 128*p.groups.Len() + p.cells.Bytes()) }

@@ -2,6 +2,7 @@ package measure
 
 import (
 	"spoor/engine/query/aggregate"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/engine/query/source"
@@ -16,11 +17,16 @@ type Cells struct {
 
 // NewCells returns no cells of a measure.
 func NewCells(x *source.Source, m *parser.Measure, periods int) *Cells {
+	return newCells(x, m, periods, x.Memory)
+}
+
+func newCells(x *source.Source, m *parser.Measure, periods int, memory *budget.Account) *Cells {
 	spec := m.Spec()
+	spec.Memory = memory
 	spec.Persons = x.Units.Persons()
 	spec.Name = x.View.Identity.Name
 	if m.Agg.Input() == aggregate.Values {
-		spec.Values = scan.NewGroups()
+		spec.Values = scan.NewGroups(memory)
 	}
 	return &Cells{aggregate.NewCells(&spec), periods, &spec}
 }
@@ -56,6 +62,7 @@ func (c *Cells) Size(group int) (n int64) {
 
 // MergeGroup adds a group of o to a group of c. The first period of o is period first of c.
 func (c *Cells) MergeGroup(group, first int, o *Cells, from int) {
+	c.spec.Memory.Check()
 	c.GrowGroups(group + 1)
 	for p := range o.PeriodCount {
 		if j := from*o.PeriodCount + p; o.Has(j) {

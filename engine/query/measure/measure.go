@@ -3,10 +3,12 @@
 package measure
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
 	"spoor/engine/query/aggregate"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/result"
@@ -68,11 +70,13 @@ type Measurement struct {
 	// Except, if not nil, has the keys of the groups to leave out of a breakdown by members, as result.KeyString writes them. All other
 	// members are in one group, whose key is any of theirs.
 	Except map[string]bool
+	// Memory counts the cells of the result; nil for that of the source.
+	Memory *budget.Account
 }
 
 // Run computes a measurement. groups numbers the groups; several measurements can share it.
 func Run(x *source.Source, m Measurement, groups *scan.Tuples) (*Cells, error) {
-	out := NewCells(x, m.Measure, m.Periods.Len())
+	out := newCells(x, m.Measure, m.Periods.Len(), cmp.Or(m.Memory, x.Memory))
 	if m.Agg == aggregate.Users && len(m.By) == 0 && m.Selection.Plain() {
 		sets, err := x.PersonSets(m.Selection, m.Times, m.Periods)
 		if err != nil {
@@ -111,7 +115,12 @@ func Run(x *source.Source, m Measurement, groups *scan.Tuples) (*Cells, error) {
 		return nil, err
 	}
 	for _, r := range readers {
+		out.Expect(r.moreMembers())
+		if _, isLister := r.State.(aggregate.Lister); isLister && r.PerUser == nil {
+			r.Close() // out takes over the numbers
+		}
 		out.MergeGroups(groups, 0, r.Cells, r.Groups)
+		r.Close()
 	}
 	return out, nil
 }
@@ -145,11 +154,12 @@ func EachRange(x *source.Source, ranges []RowRange, f func(worker int, w *scan.W
 	})
 }
 
-// NewReader returns a reader with empty cells.
+// NewReader returns a reader with empty cells. Close it when they are no longer needed.
 func NewReader(x *source.Source, m Measurement) *Reader {
+	m.Memory = x.Memory.Sub()
 	r := &Reader{
-		Measurement: m, x: x, Groups: scan.NewTuples(len(m.By)),
-		Cells: NewCells(x, m.Measure, m.Periods.Len()),
+		Measurement: m, x: x, Groups: scan.NewTuples(len(m.By), m.Memory),
+		Cells: newCells(x, m.Measure, m.Periods.Len(), m.Memory),
 	}
 	r.input = m.Agg.Input()
 	r.needsPersons = r.input == aggregate.Persons || m.PerUser != nil
@@ -161,6 +171,9 @@ func NewReader(x *source.Source, m Measurement) *Reader {
 	r.members = newMemberReader(x, r)
 	return r
 }
+
+// Close releases the memory of the cells and groups.
+func (r *Reader) Close() { r.Memory.Reset() }
 
 // FromDirectories counts events with the directories of sections where that is enough, and returns the rows that
 // must be read.
@@ -311,7 +324,9 @@ func (r *Reader) block(s *RowRange, from, to int) error {
 	if isOneCell {
 		r.Groups.Empty()
 		r.GrowGroups(1)
-		r.Events[s.period] += int64(max(len(r.rows.Numbers), len(r.rows.Values)))
+		rows := max(len(r.rows.Numbers), len(r.rows.Values))
+		r.Events[s.period] += int64(rows)
+		r.Expect(rows)
 		adder.AddBlock(s.period, &r.rows)
 		return nil
 	}

@@ -21,6 +21,7 @@ type memberReader struct {
 	rows      []uint32 // of counted
 	lastRow   []uint64 // by cell: the last row in it, counted from 1 over all blocks
 	before    uint64   // number of rows in the blocks before
+	more      int      // members than events
 
 	// Spare memory for the values of rows.
 	groups  []uint32
@@ -39,6 +40,14 @@ func newMemberReader(x *source.Source, r *Reader) *memberReader {
 		return nil
 	}
 	return &memberReader{Members: members, ofMembers: r.value != nil && r.value.ArrayPath() != ""}
+}
+
+// moreMembers returns how many more rows than events were added.
+func (r *Reader) moreMembers() int {
+	if r.members == nil {
+		return 0
+	}
+	return r.members.more
 }
 
 // addMembers adds the members in the selected rows of a block.
@@ -72,6 +81,7 @@ func (r *Reader) addMembers(s *RowRange, from, to int) error {
 		r.all = false
 		r.findOrder(s, from, m.Row)
 	}
+	m.more += len(m.at) - len(m.counted)
 	r.Add(m.at, &r.rows)
 	return nil
 }

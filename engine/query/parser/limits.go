@@ -22,6 +22,7 @@ const (
 	MaxVariants        = 100    // of `split`
 	MaxRegexpBytes     = 1000
 	MaxRegexpSteps     = 10_000 // instructions of a compiled expression
+	MaxAllRegexpSteps  = 50_000 // of all expressions of a query
 	MaxNumberBytes     = 128
 	MaxCursorBytes     = 4096
 	MaxLimit           = 100_000

@@ -45,11 +45,12 @@ func parse(text string) (*Query, error) {
 // It collects everything that could be at the current token in expected. Errors list it, and completion suggests
 // it.
 type parser struct {
-	tokens   []token
-	i        int
-	expected []expectation
-	depth    int // open parentheses, brackets and nots
-	q        *Query
+	tokens      []token
+	i           int
+	expected    []expectation
+	depth       int // open parentheses, brackets and nots
+	regexpSteps int // so far
+	q           *Query
 
 	nested []*Query // the queries in parentheses
 

@@ -242,11 +242,15 @@ func (p *parser) match(f Field, op MatchOp) Expr {
 	if e.IgnoreCase {
 		expression = "(?i)" + expression
 	}
-	re, err := compile(expression)
+	re, steps, err := compile(expression)
 	if err != nil {
 		reason := strings.TrimPrefix(err.Error(), "error parsing regexp: ")
 		p.fail(t.at, CodeValue, "RE2 syntax has no look-around and no backreferences",
 			"expected a regular expression, found %s: %s", t.describe(), reason)
+	}
+	if p.regexpSteps += steps; p.regexpSteps > MaxAllRegexpSteps {
+		p.fail(t.at, CodeLimit, "use fewer or shorter expressions",
+			"expected regular expressions of at most %d steps of matching in all, found more", MaxAllRegexpSteps)
 	}
 	e.Regexp = re
 	return e
@@ -298,19 +302,37 @@ func (e *Match) foldCase() {
 
 // compile is regexp.Compile with a bound on the program: a short text can
 // stand for a long one by its repetitions, and a match takes time by its length.
-func compile(text string) (*regexp.Regexp, error) {
+func compile(text string) (re *regexp.Regexp, steps int, err error) {
 	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	program, err := syntax.Compile(tree.Simplify())
-	if err != nil {
-		return nil, err
+	if steps = leastSteps(tree); steps <= MaxAllRegexpSteps { // otherwise even compiling it takes much memory
+		program, err := syntax.Compile(tree.Simplify())
+		if err != nil {
+			return nil, 0, err
+		}
+		steps = len(program.Inst)
 	}
-	if n := len(program.Inst); n > MaxRegexpSteps {
-		return nil, fmt.Errorf("it stands for %d steps of matching, more than %d", n, MaxRegexpSteps)
+	if steps > MaxRegexpSteps {
+		return nil, 0, fmt.Errorf("it stands for %d steps of matching, more than %d", steps, MaxRegexpSteps)
 	}
-	return regexp.Compile(text)
+	re, err = regexp.Compile(text)
+	return re, steps, err
+}
+
+// leastSteps estimates the instructions of an expression. Package syntax limits nested repetitions to 1,000 in all.
+func leastSteps(re *syntax.Regexp) (steps int) {
+	for _, sub := range re.Sub {
+		steps += leastSteps(sub)
+	}
+	switch re.Op {
+	case syntax.OpLiteral:
+		return len(re.Rune)
+	case syntax.OpRepeat:
+		return steps * max(re.Min, re.Max, 1)
+	}
+	return max(steps, 1)
 }
 
 // field reads a field.

@@ -3,6 +3,7 @@
 package result
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"math"
 	"slices"
@@ -93,8 +94,16 @@ func Share(a, b int) float64 {
 	return float64(a) / float64(b)
 }
 
-// KeyString returns a string that identifies the key of a group. 1 and "1" are different keys.
-func KeyString(key []any) string { return fmt.Sprintf("%#v", key) }
+// KeyString returns a short string that identifies the key of a group. 1 and "1" are different keys.
+func KeyString(key []any) string {
+	const longest = 128 // one long value can be in any number of keys
+	s := fmt.Sprintf("%#v", key)
+	if len(s) > longest {
+		sum := sha256.Sum256([]byte(s))
+		return string(sum[:])
+	}
+	return s
+}
 
 // OtherKey returns the key of the group with everything beyond the limit.
 func OtherKey(n int) []any { return make([]any, n) }

@@ -29,7 +29,7 @@ func (g *Groups) GobEncode() ([]byte, error) { return encode(g.values) }
 func (g *Groups) GobDecode(data []byte) error {
 	var values []any
 	err := gob.NewDecoder(bytes.NewReader(data)).Decode(&values)
-	*g = *NewGroups()
+	*g = *NewGroups(nil)
 	for _, v := range values {
 		g.Of(v)
 	}
@@ -48,7 +48,7 @@ func (t *Tuples) GobEncode() ([]byte, error) { return encode(encodedTuples{t.fie
 func (t *Tuples) GobDecode(data []byte) error {
 	var e encodedTuples
 	err := gob.NewDecoder(bytes.NewReader(data)).Decode(&e)
-	*t = *NewTuples(len(e.Fields))
+	*t = *NewTuples(len(e.Fields), nil)
 	from := &Tuples{fields: e.Fields, tuples: e.Tuples}
 	for i := range e.Tuples {
 		t.Import(from, uint32(i))

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/parser"
 	"spoor/engine/value"
 	"spoor/segment"
@@ -30,6 +31,9 @@ type Field struct {
 	Keep     *Filter
 	function *function // of the value; nil: the value itself
 	Times    *Field    // another factor of a number
+
+	// Memory counts what filters remember of the values.
+	Memory *budget.Account
 }
 
 // Computed adds what a field of a query has beside the place where it is stored.
@@ -84,10 +88,12 @@ type Filter struct {
 	field Field
 	test  Test
 	// tables caches which strings of a dictionary pass.
-	tables sync.Map // *batch.Strings -> *passTable
-	known  knownStrings
-	names  verdicts // of persons' ids
-	rows   RowSet
+	tables     sync.Map     // *batch.Strings -> *passTable
+	pinned     atomic.Int64 // bytes of these dictionaries
+	tableBytes atomic.Int64
+	known      knownStrings
+	names      verdicts // of persons' ids
+	rows       RowSet
 	// narrow is an `and` with fewer terms that means the same where each of its ranges is about a single column of numbers:
 	// `price >= 20 and price < 50` is one range. nil if there is none.
 	narrow *Filter
@@ -205,8 +211,8 @@ const (
 )
 
 // of returns the verdicts of all persons.
-func (v *verdicts) of(persons int) []atomic.Uint64 {
-	v.once.Do(func() { v.byPerson = make([]atomic.Uint64, persons) })
+func (v *verdicts) of(persons int, memory *budget.Account) []atomic.Uint64 {
+	v.once.Do(func() { v.byPerson = budget.Make[atomic.Uint64](memory, persons, budget.Conditions) })
 	return v.byPerson
 }
 
@@ -245,6 +251,7 @@ func (e *evaluator) run(f *Filter, s *segment.Section, from, to int, out Bits, x
 	n := to - from
 	switch f.op {
 	case opTest:
+		f.field.Memory.Check()
 		return e.test(f, s, from, to, out, x)
 	case opNot:
 		if err := e.run(f.kids[0], s, from, to, out, x); err != nil {
@@ -409,7 +416,7 @@ func (e *evaluator) ids(f *Filter, s *segment.Section, from, to int, out Bits, x
 	if err != nil {
 		return err
 	}
-	verdicts := f.names.of(e.population)
+	verdicts := f.names.of(e.population, f.field.Memory)
 	for i := 0; ; i++ {
 		i += knownToFail(e.persons[i:], e.codes[i:], verdicts)
 		if i == len(e.persons) {
@@ -531,6 +538,7 @@ func (e *evaluator) strs(f *Filter, c segment.Column, pass func([]byte) bool, fr
 			return err
 		}
 		for i, code := range e.codes {
+			f.field.Memory.Check()
 			if code != 0 && pass(strs.At(int(code-1))) {
 				out.Set(first - from + i)
 			}
@@ -549,16 +557,26 @@ type passTable struct {
 func (f *Filter) table(c segment.Column, dict *batch.Strings, pass func([]byte) bool) []bool {
 	known, ok := f.tables.Load(dict)
 	if !ok {
+		if f.pinned.Load() > maxPinnedBytes {
+			f.pinned.Store(0)
+			f.field.Memory.Release(int(f.tableBytes.Swap(0)))
+			f.tables.Clear()
+		}
+		bytes := dict.Len() + 128
+		f.field.Memory.Reserve(bytes, budget.Conditions)
+		f.tableBytes.Add(int64(bytes))
+		f.pinned.Add(int64(bytesOf(dict)))
 		known, _ = f.tables.LoadOrStore(dict, &passTable{})
 	}
 	t := known.(*passTable)
 	t.once.Do(func() {
 		if f.test.IsSlow && c.Kind() == batch.KindString { // an array can have the same string
-			t.codes = f.known.passing(dict, pass)
+			t.codes = f.known.passing(dict, pass, f.field.Memory)
 		} else {
-			t.codes = passing(dict, pass)
+			t.codes = passing(dict, pass, f.field.Memory)
 		}
 	})
+	f.field.Memory.Check() // the worker that computed the table may have been stopped
 	return t.codes
 }
 
@@ -566,13 +584,14 @@ func (f *Filter) table(c segment.Column, dict *batch.Strings, pass func([]byte) 
 type knownStrings struct {
 	sync.Mutex
 	passes map[string]bool
+	bytes  int
 }
 
-// maxKnownStrings limits the memory of knownStrings.
-const maxKnownStrings = 1 << 18
+// maxKnownBytes limits the memory of knownStrings.
+const maxKnownBytes = 16 << 20
 
 // passing is the function passing with fewer calls of pass.
-func (k *knownStrings) passing(dict *batch.Strings, pass func([]byte) bool) []bool {
+func (k *knownStrings) passing(dict *batch.Strings, pass func([]byte) bool, memory *budget.Account) []bool {
 	table := make([]bool, dict.Len()+1)
 	var missing []int
 	k.Lock()
@@ -584,25 +603,29 @@ func (k *knownStrings) passing(dict *batch.Strings, pass func([]byte) bool) []bo
 	}
 	k.Unlock()
 	for _, i := range missing {
+		memory.Check()
 		table[i+1] = pass(dict.At(i))
 	}
 	k.Lock()
 	defer k.Unlock()
 	if k.passes == nil {
-		k.passes = make(map[string]bool, len(missing))
+		k.passes = map[string]bool{}
 	}
-	if len(k.passes) < maxKnownStrings {
-		for _, i := range missing {
-			k.passes[string(dict.At(i))] = table[i+1]
+	for _, i := range missing {
+		if k.bytes > maxKnownBytes {
+			break
 		}
+		memory.Grow(&k.bytes, k.bytes+len(dict.At(i))+48, budget.Conditions)
+		k.passes[string(dict.At(i))] = table[i+1]
 	}
 	return table
 }
 
 // passing returns which codes pass. Code 0 is a missing value.
-func passing(dict *batch.Strings, pass func([]byte) bool) []bool {
+func passing(dict *batch.Strings, pass func([]byte) bool, memory *budget.Account) []bool {
 	table := make([]bool, dict.Len()+1)
 	for i := range dict.Len() {
+		memory.Check()
 		table[i+1] = pass(dict.At(i))
 	}
 	return table

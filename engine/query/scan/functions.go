@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/parser"
 	"spoor/engine/value"
 	"spoor/segment"
@@ -217,7 +218,7 @@ func (g *Groups) readComputed(w *Worker, s *segment.Section, field Field, dst []
 
 func (g *Groups) computing() *computed {
 	if g.computed == nil {
-		g.computed = &computed{values: NewGroups(), recent: make([]recentNumber, 1<<recentBits)}
+		g.computed = &computed{values: NewGroups(g.memory), recent: budget.Make[recentNumber](g.memory, 1<<recentBits, budget.Groups)}
 	}
 	return g.computed
 }
@@ -327,7 +328,7 @@ func (e *evaluator) testComputed(f *Filter, s *segment.Section, from, to int, ou
 		if e.tests == nil {
 			e.tests = map[*Filter]*computedTest{}
 		}
-		t = &computedTest{groups: NewGroups()}
+		t = &computedTest{groups: NewGroups(e.worker.Memory)}
 		e.tests[f] = t
 	}
 	e.results = grow(e.results, to-from)
@@ -353,7 +354,7 @@ func (w *Worker) computedNumbers(s *segment.Section, field Field, out []float64,
 		if e.numbersBy == nil {
 			e.numbersBy = map[*function]*Groups{}
 		}
-		groups = NewGroups()
+		groups = NewGroups(w.Memory)
 		e.numbersBy[field.function] = groups
 	}
 	e.results = grow(e.results, to-from)

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"unsafe"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/value"
 	"spoor/segment"
@@ -46,7 +46,7 @@ type Gather struct {
 	// return others, too.
 	Wanted []uint64
 
-	bytes int64
+	events int // so far
 	*gathered
 }
 
@@ -72,9 +72,6 @@ type gatheredDay struct {
 
 // run is the events of a person, from the index first to that of the next run.
 type run struct{ person, first uint32 }
-
-// Bytes estimates the memory that Each needs for the collected events.
-func (g *Gather) Bytes() int64 { return g.bytes }
 
 // source is a section with the values of its rows. A nil slice means that all rows have the
 // same value.
@@ -111,6 +108,7 @@ func (g *Gather) Add(w *Worker, files []StepFile, times Times) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	w.need(gatherBuffer, budget.SizeOf[kernel.Event](g.events+len(keys))*3/2)
 	g.days = slices.Grow(g.days, 1)[:len(g.days)+1]
 	day := &g.days[len(g.days)-1]
 	day.next = 0
@@ -175,7 +173,7 @@ func (g *Gather) Add(w *Worker, files []StepFile, times Times) (int, error) {
 	day.events = events[:n]
 	day.runs = runs
 	g.arena = g.arena[:len(g.arena)+n]
-	g.bytes += int64(n) * int64(unsafe.Sizeof(kernel.Event{}))
+	g.events += n
 	return n, nil
 }
 
@@ -187,6 +185,7 @@ func (g *Gather) read(w *Worker, files []StepFile, times Times) (keys []uint64, 
 	total, selected := 0, 0
 	for f := range files {
 		file := &files[f]
+		w.need(sectionBuffer, 2*budget.SizeOf[source](len(g.sources)+len(file.Sections)))
 		for s := range file.Sections {
 			section := &file.Sections[s]
 			total += section.Rows()
@@ -438,11 +437,12 @@ func (d *gatheredDay) each(limit uint32, f func(person uint32, events []kernel.E
 const personsAtOnce = 512
 
 // Each calls f with the events of each person, ordered by time and arrival. f must not keep them.
-func (g *Gather) Each(persons Persons, f func(person uint32, events []kernel.Event) error) error {
+func (g *Gather) Each(w *Worker, f func(person uint32, events []kernel.Event) error) error {
 	if g.gathered == nil {
 		return nil
 	}
-	clear(g.sources)                           // they hold files
+	clear(g.sources) // they hold files
+	persons := w.Persons
 	var starts, next [personsAtOnce + 1]uint32 // by person: the index of the first event
 	for lo := persons.Lo; lo < persons.Hi; lo += personsAtOnce {
 		hi := min(lo+personsAtOnce, persons.Hi)
@@ -458,6 +458,7 @@ func (g *Gather) Each(persons Persons, f func(person uint32, events []kernel.Eve
 			starts[i] += starts[i-1]
 		}
 		next = starts
+		w.need(sortBuffer, budget.SizeOf[kernel.Event](int(starts[personsAtOnce]))*5/4)
 		sorted := grow(g.sorted, int(starts[personsAtOnce]))
 		g.sorted = sorted
 		for d := range g.days {
@@ -468,6 +469,8 @@ func (g *Gather) Each(persons Persons, f func(person uint32, events []kernel.Eve
 		}
 		for i := range hi - lo {
 			if starts[i] < starts[i+1] {
+				w.Memory.Check()
+				w.need(walkBuffer, 2*budget.SizeOf[kernel.Event](int(starts[i+1]-starts[i])))
 				if err := f(lo+i, sorted[starts[i]:starts[i+1]]); err != nil {
 					return err
 				}

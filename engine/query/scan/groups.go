@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/value"
 	"spoor/segment"
 	"spoor/segment/batch"
@@ -20,11 +21,13 @@ type Groups struct {
 	values   []any // string, float64, int64, value.BigInt, bool, value.Moment, value.Label or json text (value.RawJSON); values[0] is nil
 	recent   []recentNumber
 	tables   map[stringsOf][]uint32 // groups by code of a dictionary; 0 for codes that were not seen
+	pinned   int                    // bytes of these tables and their dictionaries
 	table    []uint32               // the same for other strings
 	byCode   codeTables             // for fields that have only strings
 
 	byLabel  map[value.Label]uint32
 	computed *computed // of a field with a function
+	memory   *budget.Account
 }
 
 // recentNumber remembers the group of a number, so that most numbers need no map.
@@ -44,8 +47,9 @@ type stringsOf struct {
 }
 
 // NewGroups returns an empty numbering.
-func NewGroups() *Groups {
+func NewGroups(memory *budget.Account) *Groups {
 	return &Groups{
+		memory:   memory,
 		byString: map[string]uint32{}, byNum: map[uint64]uint32{}, byTime: map[int64]uint32{},
 		values: []any{nil}, tables: map[stringsOf][]uint32{}, byLabel: map[value.Label]uint32{},
 	}
@@ -79,9 +83,8 @@ func (g *Groups) Of(v any) uint32 {
 	case value.Label:
 		i, ok := g.byLabel[v]
 		if !ok {
-			i = uint32(len(g.values))
+			i = g.add(v, len(v.Text))
 			g.byLabel[v] = i
-			g.values = append(g.values, v)
 		}
 		return i
 	}
@@ -102,8 +105,6 @@ func (g *Groups) valueOf(kind batch.Kind, str []byte, v any) uint32 {
 	if i, ok := g.byString[string(key)]; ok {
 		return i
 	}
-	i := uint32(len(g.values))
-	g.byString[string(key)] = i
 	switch {
 	case v != nil:
 	case kind == batch.KindJSON:
@@ -115,13 +116,28 @@ func (g *Groups) valueOf(kind batch.Kind, str []byte, v any) uint32 {
 	default:
 		v = string(str)
 	}
-	g.values = append(g.values, v)
+	i := g.add(v, 2*len(str))
+	g.byString[string(key)] = i
 	return i
+}
+
+// groupBytes and tupleBytes are the memory of a new value and of a new combination, besides their strings and parts. They include
+// what kinds of queries need to sort them.
+const (
+	groupBytes = 96
+	tupleBytes = 96
+)
+
+// add numbers a new value that has so many bytes in strings.
+func (g *Groups) add(v any, bytes int) uint32 {
+	g.memory.Reserve(groupBytes+bytes, budget.Groups)
+	g.values = append(g.values, v)
+	return uint32(len(g.values) - 1)
 }
 
 func (g *Groups) number(v float64) uint32 {
 	if g.recent == nil {
-		g.recent = make([]recentNumber, 1<<recentBits)
+		g.recent = budget.Make[recentNumber](g.memory, 1<<recentBits, budget.Groups)
 	}
 	b := math.Float64bits(v)
 	recent := &g.recent[b*golden>>(64-recentBits)]
@@ -130,9 +146,8 @@ func (g *Groups) number(v float64) uint32 {
 	}
 	i, ok := g.byNum[b]
 	if !ok {
-		i = uint32(len(g.values))
+		i = g.add(v, 0)
 		g.byNum[b] = i
-		g.values = append(g.values, v)
 	}
 	*recent = recentNumber{bits: b, group: i}
 	return i
@@ -147,9 +162,8 @@ func inZone(micros int64, loc *time.Location) func() string {
 func (g *Groups) moment(micros int64, str func() string) uint32 {
 	i, ok := g.byTime[micros]
 	if !ok {
-		i = uint32(len(g.values))
+		i = g.add(value.Moment{Micros: micros, Text: str()}, len(time.RFC3339Nano))
 		g.byTime[micros] = i
-		g.values = append(g.values, value.Moment{Micros: micros, Text: str()})
 	}
 	return i
 }
@@ -309,6 +323,12 @@ func (g *Groups) strs(w *Worker, c segment.Column, kind batch.Kind, dst []uint32
 	return nil
 }
 
+// maxPinnedBytes is how much memory a query keeps in use for the dictionaries of one field that it has read before. A query reads the few
+// files of a day in turn, and seldom comes back to them.
+const maxPinnedBytes = 4 << 20
+
+func bytesOf(strs *batch.Strings) int { return len(strs.Bytes) + 4*len(strs.Off) }
+
 // tableOf returns the groups by code. Those of a dictionary are kept.
 func (g *Groups) tableOf(c segment.Column, strs *batch.Strings, kind batch.Kind) ([]uint32, error) {
 	dict, err := c.Dict()
@@ -323,6 +343,12 @@ func (g *Groups) tableOf(c segment.Column, strs *batch.Strings, kind batch.Kind)
 	key := stringsOf{strs: strs, kind: kind}
 	table := g.tables[key]
 	if table == nil {
+		if g.pinned > maxPinnedBytes {
+			clear(g.tables)
+			g.memory.Release(g.pinned)
+			g.pinned = 0
+		}
+		g.memory.Grow(&g.pinned, g.pinned+bytesOf(strs)+4*strs.Len(), budget.Groups)
 		table = make([]uint32, strs.Len()+1)
 		g.tables[key] = table
 	}
@@ -341,19 +367,20 @@ type Tuples struct {
 	table  []uint32   // combination by group, if there is one field
 	byCode codeTables // the same by code
 	rows   []uint32
+	memory *budget.Account
 }
 
 // NewTuples returns an empty numbering for n fields.
-func NewTuples(n int) *Tuples {
-	t := &Tuples{cols: make([][]uint32, n)}
+func NewTuples(n int, memory *budget.Account) *Tuples {
+	t := &Tuples{cols: make([][]uint32, n), memory: memory}
 	if n == 2 {
 		t.pairs = map[uint64]uint32{}
-		t.recent = make([]recentPair, 1<<recentBits)
+		t.recent = budget.Make[recentPair](memory, 1<<recentBits, budget.Groups)
 	} else if n != 1 {
 		t.index = map[string]uint32{}
 	}
 	for range n {
-		t.fields = append(t.fields, NewGroups())
+		t.fields = append(t.fields, NewGroups(memory))
 	}
 	return t
 }
@@ -393,15 +420,21 @@ func (t *Tuples) of(i int) uint32 {
 	key := t.keyOf(i)
 	n, ok := t.index[string(key)]
 	if !ok {
-		n = uint32(len(t.tuples))
-		t.index[string(key)] = n
 		tuple := make([]uint32, len(t.fields))
 		for f := range tuple {
 			tuple[f] = t.cols[f][i]
 		}
-		t.tuples = append(t.tuples, tuple)
+		n = t.add(tuple...)
+		t.index[string(key)] = n
 	}
 	return n
+}
+
+// add numbers a new combination, and keeps the slice.
+func (t *Tuples) add(groups ...uint32) uint32 {
+	t.memory.Reserve(tupleBytes+24*len(groups), budget.Groups)
+	t.tuples = append(t.tuples, groups)
+	return uint32(len(t.tuples) - 1)
 }
 
 // recentPair remembers a combination of two fields.
@@ -418,9 +451,8 @@ func (t *Tuples) ofPair(a, b uint32) uint32 {
 	}
 	n, ok := t.pairs[pair]
 	if !ok {
-		n = uint32(len(t.tuples))
+		n = t.add(a, b)
 		t.pairs[pair] = n
-		t.tuples = append(t.tuples, []uint32{a, b})
 	}
 	*recent = recentPair{pair, n + 1}
 	return n
@@ -484,8 +516,7 @@ func (t *Tuples) one(group uint32) uint32 {
 		t.table = append(t.table, noTuple)
 	}
 	if t.table[group] == noTuple {
-		t.table[group] = uint32(len(t.tuples))
-		t.tuples = append(t.tuples, []uint32{group})
+		t.table[group] = t.add(group)
 	}
 	return t.table[group]
 }

@@ -3,9 +3,12 @@
 package scan
 
 import (
+	"math"
 	"math/bits"
 	"slices"
 
+	"spoor/engine/query/budget"
+	"spoor/engine/query/result"
 	"spoor/segment"
 )
 
@@ -59,6 +62,10 @@ type Worker struct {
 	Person func(uint32) uint32
 	// Stop, if not nil, is called before each section. An error ends the work.
 	Stop func() error
+	// Memory counts the buffers. For resets it.
+	Memory   *budget.Account
+	reserved [buffers]int // bytes
+	dayRows  int          // that are in the buffers for keys or for timelines
 
 	all   uint32 // number of all persons
 	x     segment.Scratch
@@ -85,6 +92,28 @@ type Worker struct {
 	replayed *replay
 }
 
+// buffer is some slices of a worker that grow together.
+type buffer int
+
+const (
+	keyBuffer buffer = iota
+	timelineBuffer
+	gatherBuffer
+	sortBuffer
+	walkBuffer // the copies that kinds of queries make of one person's events
+	sectionBuffer
+	memberBuffer
+	buffers
+)
+
+// need reserves memory for a buffer. Ranges of persons keep most buffers small, but one person can have any number of events.
+func (w *Worker) need(b buffer, bytes int) { w.Memory.Grow(&w.reserved[b], bytes, budget.Events) }
+
+// NeedPerPerson reserves memory for each person of the worker's range.
+func (w *Worker) NeedPerPerson(bytes int) {
+	w.Memory.Reserve(bytes*int(w.Persons.Hi-w.Persons.Lo), budget.Persons)
+}
+
 // Keys collects the rows of parts, which are all of one day.
 func (w *Worker) Keys(day int32, parts []Part, times Times, withRows bool, out *Keys) error {
 	return w.KeysOf(nil, day, parts, times, withRows, out)
@@ -93,6 +122,10 @@ func (w *Worker) Keys(day int32, parts []Part, times Times, withRows bool, out *
 // KeysOf is Keys for the persons with a bit in wanted, relative to the first person of the worker; nil for all.
 func (w *Worker) KeysOf(wanted []uint64, day int32, parts []Part, times Times, withRows bool, out *Keys) error {
 	out.reset()
+	w.dayRows = 0
+	if len(parts) > math.MaxUint16 && withRows {
+		return result.Errorf(result.ErrTooMuch, "one day has more than %d combinations of an event name and a file; name the events", math.MaxUint16)
+	}
 	if len(parts) == 1 {
 		return w.part(wanted, day, 0, parts[0], times, withRows, out)
 	}
@@ -131,6 +164,9 @@ func (w *Worker) storedKeys(wanted []uint64, day int32, index int, p Part, times
 	if n == 0 {
 		return nil
 	}
+	const bytesPerKey = 32 // with its place, and a copy for merging
+	w.dayRows += n
+	w.need(keyBuffer, bytesPerKey*w.dayRows)
 	out.K = slices.Grow(out.K[:0], n)[:n]
 	if withRows {
 		out.Row = slices.Grow(out.Row[:0], n)[:n]
@@ -442,6 +478,8 @@ func (w *Worker) TakeBlocks() (keys, others int64) {
 
 // For changes the range of persons and keeps the buffers.
 func (w *Worker) For(persons Persons, id Identity) *Worker {
+	w.Memory.Reset()
+	w.reserved = [buffers]int{}
 	w.Persons = persons
 	w.Person = id.Person
 	w.all = uint32(id.Persons())

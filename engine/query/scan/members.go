@@ -57,17 +57,18 @@ func (m *Members) Read(w *Worker, s *segment.Section, rows []uint32, from, to in
 	}
 	if rows != nil {
 		for _, row := range rows {
-			m.add(row)
+			m.add(w, row)
 		}
 		return nil
 	}
 	for row := range m.arrays {
-		m.add(uint32(row))
+		m.add(w, uint32(row))
 	}
 	return nil
 }
 
-func (m *Members) add(row uint32) {
+func (m *Members) add(w *Worker, row uint32) {
+	const memberBytes, keyBytes = 96, 48 // with what measures keep of each member
 	before := len(m.Row)
 	array := m.arrays[row]
 	for i := firstMember(array); i < len(array) && array[i] != ']'; {
@@ -85,6 +86,7 @@ func (m *Members) add(row uint32) {
 		m.json = append(m.json, nil)
 		m.addValues()
 	}
+	w.need(memberBuffer, len(m.Row)*(memberBytes+keyBytes*len(m.keys)))
 }
 
 // Keep leaves out the members for which wanted returns false.

@@ -17,11 +17,11 @@ func BenchmarkMembers(b *testing.B) {
 	}
 	m := NewMembers(fields, func(string) *Filter { return nil })
 	m.arrays = [][]byte{[]byte(basket)}
-	g := NewGroups()
+	g := NewGroups(nil)
 	b.SetBytes(int64(len(basket)))
 	for b.Loop() {
 		m.Row, m.json, m.values = m.Row[:0], m.json[:0], m.values[:0]
-		m.add(0)
+		m.add(&Worker{}, 0)
 		for i := range m.Row {
 			g.ofJSON(m.value(i, &fields[0]), nil)
 			numberInJSON(m.value(i, &fields[1]), nil)

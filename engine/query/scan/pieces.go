@@ -141,6 +141,7 @@ func (w *Worker) windows(f *DayFile, times Times) (first, n int, ok bool, err er
 	}
 	r := w.replayed
 	r.windows, r.next = grow(r.windows, len(f.Sections)), grow(r.next, len(f.Sections))
+	w.need(timelineBuffer, 8*len(f.Sections)*segment.BlockRows)
 	r.slots = grow(r.slots, len(f.Sections)*segment.BlockRows)
 	for i := range f.Sections {
 		s := &f.Sections[i]

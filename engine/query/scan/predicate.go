@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/dfa"
 	"spoor/engine/query/parser"
 	"spoor/engine/value"
@@ -23,6 +24,9 @@ type Compiler struct {
 	// Old gives conditions the meaning that they had in the first erasure requests: an object with members is
 	// missing, and a value.BigInt is its nearest float64.
 	Old bool
+
+	// Memory counts the filters.
+	Memory *budget.Account
 
 	ofMember bool // compiles a condition for the members of an array
 }
@@ -93,6 +97,8 @@ func (c *Compiler) Filter(e parser.Expr) (*Filter, error) {
 		}
 		return f, nil
 	}
+	c.Memory.Check()
+	c.Memory.Reserve(testBytes(e), budget.Conditions)
 	field, test, negated := c.Test(e)
 	if field == nil {
 		return nil, fmt.Errorf("unsupported condition %T", e)
@@ -101,6 +107,18 @@ func (c *Compiler) Filter(e parser.Expr) (*Filter, error) {
 		return Not(c.Where(field, test)), nil
 	}
 	return c.Where(field, test), nil
+}
+
+// testBytes estimates the memory of the filter for a condition on one field.
+func testBytes(e parser.Expr) int {
+	const filterBytes, literalBytes = 1 << 10, 96
+	if in, ok := e.(*parser.In); ok {
+		return filterBytes + literalBytes*len(in.Values)
+	}
+	if match, ok := e.(*parser.Match); ok && match.Regexp != nil {
+		return filterBytes + dfa.MaxBytes
+	}
+	return filterBytes
 }
 
 // coerces reports whether the values of a field can have several types.

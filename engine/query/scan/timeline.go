@@ -56,6 +56,7 @@ func (t *Timeline) reset() {
 // Timeline collects the events of a day from all files that hold it.
 func (w *Worker) Timeline(files []DayFile, times Times, withRows bool, out *Timeline) error {
 	out.reset()
+	w.dayRows = 0
 	w.lines = grow(w.lines, len(files))
 	lines := w.lines[:0]
 	for i := range files {
@@ -137,6 +138,9 @@ func (w *Worker) prepare(f *DayFile, times Times) (n int, plain bool, err error)
 		return 0, true, err
 	}
 	n = len(w.line)
+	const bytesPerRow = 56 // in the arena, in the timeline, and in a copy for merging
+	w.dayRows += n
+	w.need(timelineBuffer, bytesPerRow*w.dayRows)
 	cursors := w.cursors
 	w.arena = grow(w.arena, n)
 	arena := w.arena

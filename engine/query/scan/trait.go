@@ -6,6 +6,7 @@ import (
 
 	"spoor/engine/event"
 	"spoor/engine/person"
+	"spoor/engine/query/budget"
 	"spoor/engine/value"
 	"spoor/segment"
 	"spoor/segment/batch"
@@ -49,6 +50,18 @@ func (t *Trait) readNumbers() {
 	}
 }
 
+// Bytes estimates the memory of the trait.
+func (t *Trait) Bytes() int {
+	bytes := 4*len(t.codes) + budget.SizeOf[event.Leaf](len(t.leaves)) + 40*len(t.values)
+	for i := range t.leaves {
+		bytes += 2 * len(t.leaves[i].Text)
+	}
+	return bytes
+}
+
+// Len returns the number of distinct values.
+func (t *Trait) Len() int { return len(t.leaves) }
+
 // Empty reports whether no person has the trait.
 func (t *Trait) Empty() bool { return len(t.leaves) == 0 }
 
@@ -57,7 +70,7 @@ func (t *Trait) Value(person uint32) any { return t.values[t.codes[person]] }
 
 // First returns the first person with the same value, by person; none for those without a value or with an empty string.
 func (t *Trait) First(none uint32) []uint32 {
-	groups := NewGroups()
+	groups := NewGroups(nil)
 	of := make([]uint32, len(t.values)) // group by code
 	for code, v := range t.values {
 		if v != nil && v != "" {

@@ -51,6 +51,9 @@ func (x *Calendar) Divide(from, to int64) (*Periods, error) {
 	return NewPeriods(starts), nil
 }
 
+// TimeBytes is the memory of a result of FormatLocal.
+const TimeBytes = 32
+
 // FormatLocal formats a time as RFC 3339 in the time zone of the query.
 func (x *Calendar) FormatLocal(micros int64) string {
 	return time.UnixMicro(micros).In(x.Location).Format(time.RFC3339Nano)

@@ -3,6 +3,7 @@ package source
 import (
 	"encoding/json"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/result"
 	"spoor/engine/query/scan"
@@ -43,6 +44,9 @@ func (x *Source) Cohort(e *parser.InCohort) (index.Bits, error) {
 	}
 	inner := x.newInner(q)
 	inner.nesting++
+	inner.Memory = x.Memory.Sub()
+	defer inner.Memory.Reset()
+	x.Memory.Reserve(x.Units.Persons()/8, budget.Persons)
 	match, err := inner.NewUserMatch()
 	if err != nil {
 		return nil, err
@@ -94,7 +98,7 @@ type tally struct {
 
 func (x *Source) tally(sel *Selection, times scan.Times) (*tally, error) {
 	n := x.Units.Persons()
-	t := &tally{times: make([]uint32, n), first: make([]int64, n), seen: index.NewBits(n)}
+	t := &tally{times: budget.Make[uint32](x.Memory, n, budget.Persons), first: budget.Make[int64](x.Memory, n, budget.Persons), seen: index.NewBits(n)}
 	days := x.DaysOf(times)
 	ranges, err := x.AlignedRanges(days, sel)
 	if err != nil {

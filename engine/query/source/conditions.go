@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"spoor/engine/person"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/index"
@@ -40,7 +41,7 @@ func (x *Source) filter(e parser.Expr) (*scan.Filter, error) {
 
 func (x *Source) compiler() *scan.Compiler {
 	return &scan.Compiler{
-		Location: x.Location, Coerce: true, Where: x.where,
+		Location: x.Location, Coerce: true, Where: x.where, Memory: x.Memory,
 		Cohort: func(e *parser.InCohort) (*scan.Filter, error) {
 			set, err := x.Cohort(e)
 			if err != nil {
@@ -54,19 +55,24 @@ func (x *Source) compiler() *scan.Compiler {
 // where returns the filter for a test of one field.
 func (x *Source) where(f *parser.Field, t scan.Test) *scan.Filter {
 	if f.Person != parser.EventValue && len(f.Calls) == 0 {
-		return x.trait(f).Where(t)
+		return x.whereTrait(x.trait(f), t)
 	}
 	if f.Scope == parser.ScopeUser && len(f.Calls) == 0 {
 		trait := x.trait(f)
 		if t.Object {
 			if members := x.whereMember(f, t); members != nil {
-				return scan.Or(trait.Where(t), members)
+				return scan.Or(x.whereTrait(trait, t), members)
 			}
 		}
 		x.warnNoTrait(trait, f)
-		return trait.Where(t)
+		return x.whereTrait(trait, t)
 	}
 	return scan.Where(x.Field(f), t)
+}
+
+func (x *Source) whereTrait(trait *scan.Trait, t scan.Test) *scan.Filter {
+	x.Memory.Reserve(trait.Len(), budget.Conditions)
+	return trait.Where(t)
 }
 
 // whereMember makes a filter of a test of the traits below a field; nil if nobody has one.
@@ -74,7 +80,9 @@ func (x *Source) whereMember(f *parser.Field, t scan.Test) *scan.Filter {
 	var members []*scan.Filter
 	for _, path := range x.View.Identity.TraitPaths() {
 		if strings.HasPrefix(path, person.TraitPath(f.Path)+".") {
-			members = append(members, scan.NewTrait(x.View.Identity.Trait(path)).Where(t))
+			member := scan.NewTrait(x.View.Identity.Trait(path))
+			x.Memory.Reserve(member.Bytes(), budget.Persons)
+			members = append(members, x.whereTrait(member, t))
 		}
 	}
 	return scan.Or(members...)
@@ -108,6 +116,7 @@ func (x *Source) trait(f *parser.Field) *scan.Trait {
 		x.traits.err = err
 		t = scan.NewValues(make([]uint32, x.View.Identity.Persons()), []any{nil})
 	}
+	x.traits.memory.Reserve(t.Bytes(), budget.Persons)
 	x.traits.byField[key] = t
 	return t
 }
@@ -127,6 +136,7 @@ func (x *Source) membership(members index.Bits, negated bool) *scan.Trait {
 // Field returns where a field is stored.
 func (x *Source) Field(f *parser.Field) scan.Field {
 	out := x.storedField(f).Computed(f, x.Location)
+	out.Memory = x.Memory
 	if f.Times != nil {
 		factor := x.Field(f.Times)
 		out.Times = &factor

@@ -3,6 +3,7 @@ package source
 import (
 	"sync"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/segment"
@@ -80,6 +81,9 @@ func (x *Source) findFirst(s *Selection) (scan.RowSet, error) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
+		for _, rows := range own {
+			x.Memory.Reserve(128+8*len(rows), budget.Conditions)
+		}
 		found.Merge(own)
 		return nil
 	})

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/result"
 	"spoor/engine/query/scan"
 	"spoor/engine/value"
@@ -67,7 +68,8 @@ func (x *Source) FirstGroups(sel *Selection, times scan.Times, b *Periods,
 	keys := make([]*scan.Tuples, len(ranges))
 	starts := make([][]start, len(ranges))
 	err = x.Parallel(ranges, func(i int, w *scan.Worker) error {
-		keys[i] = scan.NewTuples(len(x.Query.By))
+		keys[i] = x.NewTuples(len(x.Query.By))
+		w.NeedPerPerson(8)
 		until := make([]int64, w.Persons.Hi-w.Persons.Lo) // end of the last period with an event of each person
 		for p := range until {
 			until[p] = math.MinInt64
@@ -89,6 +91,7 @@ func (x *Source) FirstGroups(sel *Selection, times scan.Times, b *Periods,
 			if err := x.CheckGroups(keys[i]); err != nil {
 				return err
 			}
+			x.Memory.Reserve(2*(budget.SizeOf[start](len(line.K))+budget.SizeOf[GroupMember](len(line.K))), budget.Persons)
 			for r, key := range line.K {
 				period := b.Of(segment.KeyTime(key, d.Number))
 				starts[i] = append(starts[i], start{segment.KeyPerson(key), tags[r], int32(period)})
@@ -143,7 +146,7 @@ func (x *Source) ListPersonGroups(found *PersonGroups) (listed []PersonGroup, pl
 func (g *PersonGroups) mostPersons() []int {
 	most := make([]int, len(g.Groups.List))
 	for _, members := range g.Members {
-		in := make([]int, len(g.Groups.List))
+		in := map[int]int{}
 		for _, m := range members {
 			in[m.Group]++
 			most[m.Group] = max(most[m.Group], in[m.Group])

@@ -25,10 +25,7 @@ func (x *Source) PersonsBefore(sel *Selection, t int64) (index.Bits, error) {
 // it uses the stored set of persons instead of reading rows.
 func (x *Source) PersonSets(sel *Selection, times scan.Times, b *Periods) ([]index.Bits, error) {
 	n := x.Units.Persons()
-	sets := make([]index.Bits, b.Len())
-	for i := range sets {
-		sets[i] = index.NewBits(n)
-	}
+	sets := x.NewSets(b.Len())
 	days := x.DaysOf(times)
 	stored := make([][]storedSet, b.Len())
 	byRow := make([][]scan.Part, len(days))

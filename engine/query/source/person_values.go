@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"spoor/engine"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/segment"
@@ -17,10 +18,11 @@ import (
 // They are found once for the stored files. After that, only new files and the events in memory are read. Compaction
 // writes events again, which changes nothing, and deletions start all over.
 type personValues struct {
-	isLatest bool
-	of       []personValue // by person
-	values   []any         // by code; the first one is nil
-	events   []string      // names of events, by number
+	isLatest   bool
+	of         []personValue // by person
+	values     []any         // by code; the first one is nil
+	valueBytes int
+	events     []string // names of events, by number
 	// files are those that were read, of the view at index. A deletion changes deletions.
 	files     map[string]bool
 	index     uint64
@@ -37,13 +39,14 @@ type personValue struct {
 // personValueBytes is the memory of a personValue.
 const personValueBytes = 16
 
-// maxPersonValues is the size of the cache in bytes: eight million persons in one field.
-const maxPersonValues = 128 << 20
+// PersonValuesFactor times Limits.Cache is the size of the cache: at most eight million persons in one field.
+const PersonValuesFactor = 4
 
 // personValueCache keeps the values of the stored files by field. They must not be changed.
 type personValueCache struct {
-	mu sync.Mutex
-	of map[string]*personValues
+	maxBytes int
+	mu       sync.Mutex
+	of       map[string]*personValues
 }
 
 func (c *personValueCache) get(field string, view *engine.View) *personValues {
@@ -64,21 +67,25 @@ func (c *personValueCache) put(field string, v *personValues) {
 		c.of = map[string]*personValues{}
 	}
 	delete(c.of, field)
-	bytes := len(v.of) * personValueBytes
-	if bytes > maxPersonValues {
+	bytes := v.bytes()
+	if bytes > c.maxBytes {
 		return
 	}
 	for _, other := range c.of {
-		bytes += len(other.of) * personValueBytes
+		bytes += other.bytes()
 	}
 	for name, other := range c.of {
-		if bytes <= maxPersonValues {
+		if bytes <= c.maxBytes {
 			break
 		}
-		bytes -= len(other.of) * personValueBytes
+		bytes -= other.bytes()
 		delete(c.of, name)
 	}
 	c.of[field] = v
+}
+
+func (v *personValues) bytes() int {
+	return len(v.of)*personValueBytes + v.valueBytes + 64*len(v.files)
 }
 
 // clone returns a copy that can be changed, with room for so many persons.
@@ -95,10 +102,13 @@ func (v *personValues) clone(persons int) *personValues {
 func (x *Source) readPersonValues(f *parser.Field) (*scan.Trait, error) {
 	// The values are those of persons, also in a query that counts accounts, and of all their events.
 	inner := x.newInner(&parser.Query{Kind: parser.KindEvents, TZ: x.Query.TZ, Range: x.Query.Range})
-	inner.traits = &traits{byField: map[string]*scan.Trait{}}
+	inner.traits = &traits{byField: map[string]*scan.Trait{}, memory: x.Memory}
 	defer func() { x.Counters.Rows.Add(inner.Counters.Rows.Load()) }()
 
 	persons := x.View.Identity.Persons()
+	inner.Memory = x.Memory.Sub()
+	defer inner.Memory.Reset()
+	inner.Memory.Reserve(3*persons*personValueBytes, budget.Persons) // of the files, of all events, and found
 	known := x.personValues.get(f.String(), x.View)
 	if known == nil {
 		known = &personValues{isLatest: f.Person == parser.LatestValue, values: []any{nil}}
@@ -186,23 +196,29 @@ func (x *Source) addPersonValues(v *personValues, f *parser.Field, days []Day) e
 	found := make([]personValue, x.Units.Persons()) // code is 1 + the index in the groups of the range
 	groups := make([]*scan.Tuples, len(ranges))
 	err = x.Parallel(ranges, func(i int, w *scan.Worker) error {
-		groups[i] = scan.NewTuples(1)
+		groups[i] = x.NewTuples(1)
 		r := personValueReader{x: x, w: w, isLatest: v.isLatest, groups: groups[i], fields: []scan.Field{x.Field(&plain)}}
 		return r.read(days, sel, times, found)
 	})
 	if err != nil {
 		return err
 	}
-	numbers := scan.NewGroups()
+	numbers := scan.NewGroups(x.Memory)
 	for _, value := range v.values[1:] {
 		numbers.Of(value)
 	}
+	numberOf := make(map[string]int, len(v.events))
+	for number, name := range v.events {
+		numberOf[name] = number
+	}
 	event := make([]uint32, len(x.EventNames))
 	for i, name := range x.EventNames {
-		if event[i] = uint32(slices.Index(v.events, name)); event[i] == ^uint32(0) {
-			event[i] = uint32(len(v.events))
+		number, ok := numberOf[name]
+		if !ok {
+			number = len(v.events)
 			v.events = append(v.events, name)
 		}
+		event[i] = uint32(number)
 	}
 	for i, in := range ranges {
 		codes := make([]uint32, groups[i].Len())
@@ -222,6 +238,7 @@ func (x *Source) addPersonValues(v *personValues, f *parser.Field, days []Day) e
 	for g := len(v.values); g < numbers.Len(); g++ {
 		v.values = append(v.values, numbers.Value(uint32(g)))
 	}
+	v.valueBytes = 32*numbers.Len() + int(numbers.Freeze())
 	return nil
 }
 

@@ -1,11 +1,15 @@
 package source
 
 import (
+	"cmp"
+	"fmt"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/scan"
 )
 
@@ -97,7 +101,8 @@ func (x *Source) Split(workers int, days []Day, sels ...*Selection) ([]scan.Pers
 	return append(out, scan.Persons{Lo: lo, Hi: end}), nil
 }
 
-// Parallel calls f for each range on all workers and waits. After an error, it starts no further range.
+// Parallel calls f for each range on all workers and waits. After an error, it starts no further range. A panic of a worker becomes
+// one of the caller, who can recover from it.
 func (x *Source) Parallel(ranges []scan.Persons, f func(i int, w *scan.Worker) error) error {
 	if len(ranges) == 0 {
 		return nil
@@ -105,19 +110,25 @@ func (x *Source) Parallel(ranges []scan.Persons, f func(i int, w *scan.Worker) e
 	errs := make([]error, len(ranges))
 	var next atomic.Int32
 	var failed atomic.Bool
+	var panicked atomic.Pointer[string]
 	work := func() {
-		w := x.workers.Get().(*scan.Worker)
-		w.Stop = x.Yield
 		defer func() {
-			w.Stop = nil
-			x.workers.Put(w)
+			if cause := recover(); cause != nil {
+				failed.Store(true)
+				panicked.Store(new(fmt.Sprintf("%v\n%s", cause, debug.Stack())))
+			}
 		}()
+		w := x.workers.Get().(*scan.Worker)
+		w.Stop, w.Memory = x.Yield, x.Memory.Sub()
+		defer w.Memory.Reset()
 		for !failed.Load() {
 			i := int(next.Add(1)) - 1
 			if i >= len(ranges) {
+				w.Stop, w.Memory = nil, nil
+				x.workers.Put(w)
 				return
 			}
-			if errs[i] = f(i, w.For(ranges[i], x.Units)); errs[i] != nil {
+			if errs[i] = budget.Try(func() error { return f(i, w.For(ranges[i], x.Units)) }); errs[i] != nil {
 				failed.Store(true)
 			}
 			x.Counters.Took(w.TakeBlocks())
@@ -128,17 +139,20 @@ func (x *Source) Parallel(ranges []scan.Persons, f func(i int, w *scan.Worker) e
 	workers := x.Shares(ranges)
 	var wg sync.WaitGroup
 	for range workers - 1 {
-		wg.Go(work)
+		wg.Go(func() {
+			defer x.Memory.Join()()
+			work()
+		})
 	}
 	work()
+	resume := x.Memory.Idle()
 	wg.Wait()
+	resume()
 	x.Stages.Stage("sweep", x.Counters.Rows.Load()-before, workers)
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
+	if cause := panicked.Load(); cause != nil {
+		panic(*cause)
 	}
-	return nil
+	return cmp.Or(errs...)
 }
 
 // Shares returns how many workers share some ranges.

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"spoor/engine/erasure"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/result"
 	"spoor/engine/query/scan"
@@ -42,6 +43,7 @@ func (x *Source) Parts(d *Day, sel *Selection, times scan.Times) ([]scan.Part, e
 		}
 		for i := range secs {
 			s := &secs[i]
+			x.Memory.Check()
 			where, ok := sel.Match(s.Event())
 			if !ok || s.MaxTime() < times.From || s.MinTime() >= times.To {
 				continue
@@ -134,16 +136,13 @@ func (x *Source) EachPersonExcluding(w *scan.Worker, days []Day, sels, voids []*
 			return err
 		}
 		x.Counters.Rows.Add(int64(n))
-		if g.Bytes() > x.Limits.Bytes {
-			return result.Errorf(result.ErrTooMuch, "the query needs more than %d bytes of memory; shorten the time range, or add a filter", x.Limits.Bytes)
-		}
 		if g.Groups != nil {
 			if err := x.CheckGroups(g.Groups); err != nil {
 				return err
 			}
 		}
 	}
-	return g.Each(w.Persons, f)
+	return g.Each(w, f)
 }
 
 // PersonsWith returns the persons with an event of first, for Gather.Wanted. It is nil if their events are not much fewer than
@@ -218,6 +217,8 @@ func (x *Source) dayFiles(d *Day, sels, voids []*Selection, everything bool,
 	times scan.Times,
 ) ([]scan.StepFile, error) {
 	var out []scan.StepFile
+	memory := x.Memory.Sub() // only refuses what is too large: a worker keeps it for one day
+	defer memory.Reset()
 	for fi := range d.Files {
 		f := scan.StepFile{DayFile: scan.DayFile{R: d.Files[fi].Reader, Day: d.Number, Sections: d.Files[fi].Sections}}
 		f.Take, f.Steps = make([]scan.Take, len(f.Sections)), make([][]scan.StepFilter, len(f.Sections))
@@ -245,6 +246,8 @@ func (x *Source) dayFiles(d *Day, sels, voids []*Selection, everything bool,
 					f.Steps[i] = append(f.Steps[i], scan.StepFilter{Step: k, Void: true, Where: where})
 				}
 			}
+			memory.Check()
+			memory.Reserve(2*budget.SizeOf[scan.StepFilter](len(f.Steps[i])), budget.Events)
 			if len(f.Steps[i]) > 0 || everything {
 				f.Take[i].Rows, wanted = true, true
 				if everything {

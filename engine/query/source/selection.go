@@ -53,6 +53,7 @@ func (x *Source) Select(sel *parser.EventSel) (*Selection, error) {
 		s.conditions[0] = sel.Predicate(0)
 	}
 	for i := range sel.Alternatives {
+		x.Memory.Check()
 		m := &sel.Alternatives[i]
 		predicate := sel.Predicate(i)
 		if scan.AboutMembers(predicate) && scan.AboutMembers(x.Query.Where) {

@@ -12,6 +12,7 @@ import (
 
 	"spoor/engine"
 	"spoor/engine/erasure"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/lru"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/result"
@@ -28,12 +29,12 @@ type Store interface {
 
 // Limits bound one query. query.DefaultLimits replace the zero value.
 type Limits struct {
-	Buckets int   // points of a series
-	Groups  int   // distinct values of a breakdown
-	Bytes   int64 // memory for the rows that a worker holds
-	Cache   int64 // bytes of results that are kept
-	Rows    int   // about how many rows a worker holds, if it goes person by person
-	Workers int   // goroutines; default GOMAXPROCS
+	Buckets int          // points of a series
+	Groups  int          // distinct values of a breakdown
+	Cache   int64        // bytes of results that are kept
+	Rows    int          // about how many rows a worker holds, if it goes person by person
+	Workers int          // goroutines; default GOMAXPROCS
+	Memory  *budget.Pool // of all queries
 }
 
 // Shared is what all queries on a store share. It is safe for concurrent use.
@@ -51,9 +52,10 @@ type Shared struct {
 func NewShared(store Store, limits Limits) *Shared {
 	return &Shared{
 		Limits: limits, store: store,
-		Kept:    lru.New[RowsKey, any](limits.Cache),
-		merged:  lru.New[fileDay, keptMerged](MergedCacheFactor * limits.Cache),
-		workers: sync.Pool{New: func() any { return &scan.Worker{} }},
+		Kept:         lru.New[RowsKey, any](limits.Cache),
+		merged:       lru.New[fileDay, keptMerged](MergedCacheFactor * limits.Cache),
+		personValues: personValueCache{maxBytes: PersonValuesFactor * int(limits.Cache)},
+		workers:      sync.Pool{New: func() any { return &scan.Worker{} }},
 	}
 }
 
@@ -66,6 +68,7 @@ type Source struct {
 	result.Guard
 	Warnings
 
+	Memory     *budget.Account // nil if nothing is counted
 	View       *engine.View
 	Units      scan.Identity // what the query counts: persons, or accounts
 	Persons    scan.Persons  // the units that it reads: all, unless Restrict was called
@@ -109,12 +112,12 @@ type Source struct {
 }
 
 // Open returns the source of a query on a view. now is the time of `last 7d` and other relative ranges.
-func (s *Shared) Open(ctx context.Context, q *parser.Query, view *engine.View, now time.Time) *Source {
+func (s *Shared) Open(ctx context.Context, memory *budget.Account, q *parser.Query, view *engine.View, now time.Time) *Source {
 	x := &Source{
-		Shared: s, ctx: ctx, View: view, Units: view.Identity, names: map[string]uint32{},
+		Shared: s, ctx: ctx, Memory: memory, View: view, Units: view.Identity, names: map[string]uint32{},
 		Calendar: Calendar{Query: q, Location: q.Location(), Now: now, maxPeriods: s.Limits.Buckets},
 		Guard:    result.Guard{Limit: q.Limit},
-		traits:   &traits{byField: map[string]*scan.Trait{}},
+		traits:   &traits{byField: map[string]*scan.Trait{}, memory: memory},
 	}
 	x.From, x.To = q.Times(now)
 	x.commonFilter = sync.OnceValues(x.compileCommon)
@@ -159,15 +162,32 @@ func (x *Source) Restrict(to scan.Persons) {
 // IsWhole reports whether the source has all persons.
 func (x *Source) IsWhole() bool { return x.Persons == scan.Persons{Hi: uint32(x.Units.Persons())} }
 
-// Err returns an error if the query was canceled.
-func (x *Source) Err() error { return x.ctx.Err() }
+// NewTuples returns an empty numbering of the combinations of n fields.
+func (x *Source) NewTuples(n int) *scan.Tuples { return scan.NewTuples(n, x.Memory) }
+
+// NewSets returns n empty sets of persons.
+func (x *Source) NewSets(n int) []index.Bits {
+	x.Memory.Reserve(n*(32+x.Units.Persons()/8), budget.Persons)
+	sets := make([]index.Bits, n)
+	for i := range sets {
+		sets[i] = index.NewBits(x.Units.Persons())
+	}
+	return sets
+}
+
+// Err returns an error if the query was canceled. It includes budget.Account.Check.
+func (x *Source) Err() error {
+	x.Memory.Check()
+	return x.ctx.Err()
+}
 
 // TraitErr returns the error of a trait that could not be read. Such a trait is empty, so check this before using a result.
 func (x *Source) TraitErr() error { return x.traits.err }
 
 // newInner returns another query that the result of this one needs, on the same view and at the same time.
 func (x *Source) newInner(q *parser.Query) *Source {
-	inner := x.Open(x.ctx, q, x.View, x.Now)
+	x.Memory.Check()
+	inner := x.Open(x.ctx, x.Memory, q, x.View, x.Now)
 	inner.nesting = x.nesting
 	inner.traits = x.traits
 	return inner
@@ -190,6 +210,7 @@ func (x *Source) Previous() (*Source, result.TimeRange) {
 type traits struct {
 	sync.Mutex // workers read traits, too
 	byField    map[string]*scan.Trait
+	memory     *budget.Account
 	err        error // of a trait that could not be read; it is empty
 }
 

@@ -41,6 +41,7 @@ func (x *Source) noteOrderTests(e parser.Expr, of Alternative) {
 	case *parser.Not:
 		x.noteOrderTests(e.Term, of)
 	case *parser.Compare:
+		x.Memory.Check()
 		isOrder := e.Op != parser.Equal && e.Op != parser.NotEqual
 		known := slices.ContainsFunc(x.orderTests, func(t orderTest) bool {
 			return t.compare == e && (t.events.Any || t.events.Name == of.Name)
@@ -92,6 +93,8 @@ func (x *Source) TypeWarnings() (warnings []string, err error) {
 // countEvents counts the events that a selection takes.
 func (x *Source) countEvents(sel *Selection, times scan.Times) (n int, err error) {
 	w := scan.NewWorker(scan.Persons{Hi: uint32(x.View.Identity.Persons())}, x.View.Identity)
+	w.Memory = x.Memory.Sub()
+	defer w.Memory.Reset()
 	err = x.EachKeys(w, x.DaysOf(times), sel, times, func(_ int32, keys []uint64) { n += len(keys) })
 	return n, err
 }

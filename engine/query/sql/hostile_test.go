@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/sql"
 )
 
@@ -149,12 +150,18 @@ func TestTheSizeOfAResultHasALimit(t *testing.T) {
 }
 
 func TestStatementsShareTheMemoryOfASmallServer(t *testing.T) {
-	e := sql.New(shop(t), sql.Limits{Rows: 10, ResultBytes: 1 << 20, Bytes: 1 << 20, SQLiteBytes: 100 << 20})
+	pool := budget.NewPool(128 << 20)
+	e := sql.New(shop(t), sql.LimitsFor(pool))
 	large := func([]any) error {
 		_, err := e.Run(t.Context(), "select length(zeroblob(9000000) || 'a'), length(zeroblob(9000001) || 'b')", "")
 		return err
 	}
 	require.NoError(t, large(nil))
-	var tooMuch *sql.LimitError
-	require.ErrorAs(t, e.Stream(t.Context(), sql.Statement{Text: "select 1"}, large), &tooMuch)
+	require.Zero(t, pool.Stats().Used)
+
+	// Beside another statement, it gets only a part at first, and runs again with all.
+	release := pool.Hold(50<<20, func() {})
+	require.NoError(t, large(nil))
+	release()
+	require.Zero(t, pool.Stats().Used)
 }

@@ -52,12 +52,14 @@ func quietly(f func() error) {
 	_ = f()
 }
 
+var errSQLiteMemory = &LimitError{"the SQL needs too much memory to sort or group rows"}
+
 // outOfMemory turns the panic with which the SQLite package reports a lack of memory into an error.
 func outOfMemory(err *error) {
 	switch cause := recover(); {
 	case cause == nil:
 	case strings.Contains(fmt.Sprint(cause), "out of memory"):
-		*err = &LimitError{"the SQL needs too much memory to sort or group rows"}
+		*err = errSQLiteMemory
 	default:
 		panic(cause)
 	}
@@ -112,7 +114,7 @@ var errNotSelect = &Error{
 func (e *Engine) compile(
 	ctx context.Context, c *catalog, text *edited, more func(*sqlite3.Conn) error,
 ) (*prepared, error) {
-	db, err := sqlite3.OpenContext(sqlite3.WithMaxMemory(ctx, int64(e.sqliteBytes())), ":memory:")
+	db, err := sqlite3.OpenContext(sqlite3.WithMaxMemory(ctx, int64(c.data.sqliteBytes)), ":memory:")
 	if err != nil {
 		return nil, fmt.Errorf("open SQLite: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"spoor/engine"
 	"spoor/engine/event"
 	"spoor/engine/person"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/scan"
 	"spoor/segment"
 	"spoor/segment/batch"
@@ -20,24 +21,27 @@ import (
 
 // snapshot is the data that one query reads: the sections of a view that are not deleted.
 type snapshot struct {
-	ctx      context.Context
-	view     *engine.View
-	sections []*section // by day, then event name
-	rows     int64      // in all sections
-	paths    map[string]bool
-	names    [][]byte // of persons, as far as they were needed
-	traits   map[string]*person.TraitColumn
-	worker   *scan.Worker
-	scratch  segment.Scratch
-	rowsRead atomic.Int64
-	held     int // bytes of indexes and decoded columns
-	maxHeld  int
-	db       *sqlite3.Conn
-	times    timeWriter
-	periods  periodStart
-	buffer   []byte
-	leaves   []event.Leaf
-	failed   error // the first error of a cursor
+	ctx         context.Context
+	view        *engine.View
+	sections    []*section // by day, then event name
+	rows        int64      // in all sections
+	paths       map[string]bool
+	names       [][]byte // of persons, as far as they were needed
+	traits      map[string]*person.TraitColumn
+	worker      *scan.Worker
+	scratch     segment.Scratch
+	rowsRead    atomic.Int64
+	held        int // bytes of indexes and decoded columns
+	maxHeld     int
+	memory      *budget.Account
+	sqliteBytes int
+	hasSentRows bool // so that the statement cannot run again
+	db          *sqlite3.Conn
+	times       timeWriter
+	periods     periodStart
+	buffer      []byte
+	leaves      []event.Leaf
+	failed      error // the first error of a cursor
 }
 
 // section is a section of a segment. Its columns are decoded in blocks when a query needs them.
@@ -72,11 +76,10 @@ type values struct {
 	has     []bool
 }
 
-func newSnapshot(ctx context.Context, view *engine.View, maxHeld int) (*snapshot, error) {
-	s := &snapshot{
-		ctx: ctx, view: view, maxHeld: maxHeld, paths: map[string]bool{}, traits: map[string]*person.TraitColumn{},
-		worker: scan.NewWorker(scan.Persons{Hi: uint32(view.Identity.Persons())}, view.Identity),
-	}
+// open finds the sections of a view.
+func (s *snapshot) open(view *engine.View) error {
+	s.view, s.paths, s.traits = view, map[string]bool{}, map[string]*person.TraitColumn{}
+	s.worker = scan.NewWorker(scan.Persons{Hi: uint32(view.Identity.Persons())}, view.Identity)
 	for _, r := range view.Segments {
 		for _, path := range r.Paths() {
 			if !s.paths[path] && view.HasPath(r, path) {
@@ -90,7 +93,7 @@ func newSnapshot(ctx context.Context, view *engine.View, maxHeld int) (*snapshot
 			}
 			mask, err := view.Mask(&sections[i])
 			if err != nil {
-				return nil, err
+				return err
 			}
 			if mask.All {
 				continue
@@ -109,7 +112,7 @@ func newSnapshot(ctx context.Context, view *engine.View, maxHeld int) (*snapshot
 	for i, sec := range s.sections {
 		sec.number = i
 	}
-	return s, nil
+	return nil
 }
 
 // hold counts memory that is kept until the query ends.
@@ -117,7 +120,10 @@ func (s *snapshot) hold(bytes int) error {
 	if s.held += bytes; s.held > s.maxHeld {
 		return &LimitError{fmt.Sprintf("the SQL needs more than %d MB of memory for a join or an index", s.maxHeld>>20)}
 	}
-	return nil
+	return budget.Try(func() error { // SQLite calls this
+		s.memory.Reserve(bytes, budget.SQL)
+		return nil
+	})
 }
 
 // person returns the name of a person, which is the same for all of their rows.

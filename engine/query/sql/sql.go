@@ -9,9 +9,9 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
-	"runtime/debug"
 	"strconv"
 	"sync"
 	"time"
@@ -21,6 +21,7 @@ import (
 
 	"spoor/engine"
 	"spoor/engine/query"
+	"spoor/engine/query/budget"
 )
 
 // Store is the database that SQL reads.
@@ -34,15 +35,23 @@ type Limits struct {
 	ResultBytes int // of the values in the result
 	Bytes       int // memory for indexes and decoded columns
 	SQLiteBytes int // memory for sorting, grouping and intermediate results
+	// Memory is shared with other queries; nil for a pool that is large enough for these limits.
+	Memory *budget.Pool
 }
 
-// DefaultLimits returns the documented limits. Several statements may run at once, so each gets a part of the memory
-// that the Go runtime is allowed to use.
+// DefaultLimits returns the limits of a process that has set none.
 func DefaultLimits() Limits {
-	const least, most, part = 64 << 20, 512 << 20, 4
-	const copies = 5 // of a result, until it is sent
-	memory := int(min(max(debug.SetMemoryLimit(-1)/part, least), most))
-	return Limits{Rows: 100_000, ResultBytes: min(64<<20, memory/copies), Bytes: memory, SQLiteBytes: memory}
+	limits := LimitsFor(query.DefaultLimits().Memory)
+	limits.Memory = nil
+	return limits
+}
+
+// LimitsFor returns the limits of statements that share a pool.
+func LimitsFor(memory *budget.Pool) Limits {
+	const most = 512 << 20
+	const copies = 8 // of a result, until it is sent
+	bytes := int(min(memory.Stats().Size/2, most))
+	return Limits{Rows: 100_000, ResultBytes: min(64<<20, int(memory.PerQuery()/copies)), Bytes: bytes, SQLiteBytes: bytes, Memory: memory}
 }
 
 // Engine runs SQL on a store. It is safe for concurrent use.
@@ -59,24 +68,21 @@ func New(store Store, limits Limits) *Engine {
 	if limits == (Limits{}) {
 		limits = DefaultLimits()
 	}
+	if limits.Memory == nil {
+		limits.Memory = budget.NewPool(math.MaxInt64 / 2)
+	}
 	return &Engine{store: store, limits: limits, running: map[*statement]struct{}{}}
 }
 
-// On a small server, a statement gets only crowdedBytes of SQLite's memory while another one runs. That memory is outside of
-// Go's heap, so no garbage collection makes room for it.
-const (
-	smallServerBytes = 128 << 20 // of Limits.SQLiteBytes
-	crowdedBytes     = 16 << 20
-)
-
-// sqliteBytes returns the memory for a statement that has begun to run.
-func (e *Engine) sqliteBytes() int {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if len(e.running) > 1 && e.limits.SQLiteBytes < smallServerBytes {
-		return min(e.limits.SQLiteBytes, crowdedBytes)
+// sqliteBytes returns the memory that a statement reserves for SQLite, which cannot ask for more later. While the pool is busy, it is
+// only a part: most statements need little, and the others run again.
+func (e *Engine) sqliteBytes(isRetry bool) int {
+	const part, least = 8, 4 << 20
+	pool := e.limits.Memory.Stats()
+	if isRetry || pool.Used+int64(e.limits.SQLiteBytes) <= e.limits.Memory.PerQuery() {
+		return e.limits.SQLiteBytes
 	}
-	return e.limits.SQLiteBytes
+	return min(e.limits.SQLiteBytes, max(e.limits.SQLiteBytes/part, least))
 }
 
 // LimitError is returned for a statement that needs too much memory.
@@ -137,7 +143,7 @@ type Statement struct {
 
 // Run runs one SELECT statement. id, if not empty, names it in the list of running statements.
 func (e *Engine) Run(ctx context.Context, text, id string) (result *Result, err error) {
-	warnings, cost, err := e.run(ctx, Statement{Text: text, ID: id}, func(p *prepared) (err error) {
+	warnings, cost, err := e.run(ctx, Statement{Text: text, ID: id}, func(ctx context.Context, p *prepared) (err error) {
 		result, err = e.read(ctx, p)
 		return err
 	})
@@ -152,9 +158,11 @@ func (e *Engine) Run(ctx context.Context, text, id string) (result *Result, err 
 // Stream passes each row of a result to use, without a limit for their number. Values are nil, int64, float64, string or
 // []byte; the slice is valid until use returns.
 func (e *Engine) Stream(ctx context.Context, s Statement, use func(row []any) error) error {
-	_, _, err := e.run(ctx, s, func(p *prepared) error {
+	_, _, err := e.run(ctx, s, func(ctx context.Context, p *prepared) error {
 		row := make([]any, p.statement.ColumnCount())
 		for p.statement.Step() {
+			p.data.hasSentRows = true
+			p.data.memory.LeaveCores()
 			size := 0
 			for i := range row {
 				row[i] = valueOf(p.statement, i)
@@ -175,7 +183,42 @@ func (e *Engine) Stream(ctx context.Context, s Statement, use func(row []any) er
 }
 
 // run compiles a statement and calls use to read its rows.
-func (e *Engine) run(ctx context.Context, s Statement, use func(*prepared) error) (warnings []string, cost Stats, err error) {
+func (e *Engine) run(ctx context.Context, s Statement, use func(context.Context, *prepared) error) (warnings []string, cost Stats, err error) {
+	var data *snapshot // of the last attempt
+	err = e.limits.Memory.Run(ctx, func(ctx context.Context, memory *budget.Account) (err error) {
+		if data != nil && data.hasSentRows {
+			return &LimitError{budget.ErrCrowded.Error() + "; run the statement again"}
+		}
+		data = &snapshot{ctx: checkedContext{ctx, memory}, memory: memory, maxHeld: e.limits.Bytes, sqliteBytes: e.sqliteBytes(data != nil)}
+		warnings, cost, err = e.attempt(data, s, use)
+		if errors.Is(err, errSQLiteMemory) && data.sqliteBytes < e.limits.SQLiteBytes {
+			return budget.ErrCrowded
+		}
+		return err
+	})
+	if tooMuch := (*budget.LimitError)(nil); errors.As(err, &tooMuch) {
+		err = &LimitError{tooMuch.Error()}
+	}
+	return warnings, cost, err
+}
+
+// checkedContext lets a statement take turns with other queries: SQLite asks for Err every few instructions.
+type checkedContext struct {
+	context.Context
+	memory *budget.Account
+}
+
+func (c checkedContext) Err() error {
+	_ = budget.Try(func() error { // it fails only if the context has ended
+		c.memory.Check()
+		return nil
+	})
+	return c.Context.Err()
+}
+
+func (e *Engine) attempt(data *snapshot, s Statement, use func(context.Context, *prepared) error) (warnings []string, cost Stats, err error) {
+	ctx := data.ctx
+	data.memory.Reserve(data.sqliteBytes, budget.SQL)
 	began := time.Now()
 	view, err := e.store.View()
 	if err != nil {
@@ -186,8 +229,7 @@ func (e *Engine) run(ctx context.Context, s Statement, use func(*prepared) error
 	for _, r := range view.Segments {
 		before += r.BytesRead()
 	}
-	data, err := newSnapshot(ctx, view, e.limits.Bytes)
-	if err != nil {
+	if err := data.open(view); err != nil {
 		return nil, cost, err
 	}
 	running := &statement{id: s.ID, text: s.Text, began: began, data: data}
@@ -205,7 +247,7 @@ func (e *Engine) run(ctx context.Context, s Statement, use func(*prepared) error
 	if err != nil {
 		return nil, cost, err
 	}
-	if err := use(p); err != nil {
+	if err := use(ctx, p); err != nil {
 		return nil, cost, err
 	}
 	cost.RowsScanned = data.rowsRead.Load()
@@ -263,6 +305,7 @@ func (e *Engine) read(ctx context.Context, p *prepared) (*Result, error) {
 				return nil, errLargeRow
 			}
 		}
+		p.data.memory.Reserve(size-before+32*len(row), budget.Result)
 		result.Rows = append(result.Rows, row)
 	}
 	if err := s.Err(); err != nil {

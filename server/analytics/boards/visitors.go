@@ -11,7 +11,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/server/analytics/annotations"
-	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
 	"spoor/server/core/httpd"
 	"spoor/server/core/tasks"
@@ -146,7 +145,7 @@ func (a *API) runShared(text string, withAnnotations bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	full, err := queries.Encode(result)
+	full, err := a.runner.Encode(a.env.HTTP.Context(), result)
 	if err != nil {
 		return nil, err
 	}

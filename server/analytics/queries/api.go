@@ -201,35 +201,44 @@ func (a *API) runQuery(ctx *fasthttp.RequestCtx, text string, opt Options) error
 	if opt.LeastPersons > 0 && opt.Explain {
 		return api.Fail(fasthttp.StatusForbidden, "hidden", "a plan says how many rows a condition finds; your role hides small numbers")
 	}
-	return a.env.HTTP.WithQuerySlot(ctx, func(work context.Context) error {
-		result, err := a.resultOf(work, q, opt)
-		var refused *api.QueryError
-		if errors.As(err, &refused) && (refused.Code == query.ErrSmallGroup || refused.Code == query.ErrHidden) {
-			return api.Fail(fasthttp.StatusForbidden, refused.Code, "%s", refused.Message)
-		}
-		if err != nil {
-			return err
-		}
-		return Respond(ctx, result)
+	work, stop := a.env.HTTP.WhilePresent(ctx, a.env.HTTP.QueryTimeout)
+	defer stop()
+	body, err := a.runner.share(work, a.env.HTTP, httpd.CallerOf(ctx).ID(), flightKey(q, opt), func(ctx context.Context) ([]byte, error) {
+		return a.resultOf(ctx, text, opt)
 	})
-}
-
-func (a *API) resultOf(ctx context.Context, q *parser.Query, opt Options) (any, error) {
-	if !opt.Explain {
-		return a.runner.Run(ctx, q, opt.Options)
+	var refused *api.QueryError
+	if errors.As(err, &refused) && (refused.Code == query.ErrSmallGroup || refused.Code == query.ErrHidden) {
+		return api.Fail(fasthttp.StatusForbidden, refused.Code, "%s", refused.Message)
 	}
-	plan, err := a.runner.Engine.Explain(ctx, q)
-	return plan, a.runner.ReadFailure(err)
-}
-
-// Respond responds with a result.
-func Respond(ctx *fasthttp.RequestCtx, result any) error {
-	body, err := Encode(result)
 	if err == nil {
-		ctx.SetContentType(httpd.JSONType)
-		ctx.Response.SetBodyRaw(body)
+		Respond(ctx, body)
 	}
 	return err
+}
+
+// resultOf returns the encoded result of a query. It parses the text again, so that queries hold no syntax tree while they wait.
+func (a *API) resultOf(ctx context.Context, text string, opt Options) ([]byte, error) {
+	q, err := Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	var result any
+	if opt.Explain {
+		result, err = a.runner.Engine.Explain(ctx, q)
+		err = a.runner.ReadFailure(err)
+	} else {
+		result, err = a.runner.Run(ctx, q, opt.Options)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return a.runner.Encode(ctx, result)
+}
+
+// Respond responds with an encoded result, which it does not copy.
+func Respond(ctx *fasthttp.RequestCtx, body []byte) {
+	ctx.SetContentType(httpd.JSONType)
+	ctx.Response.SetBodyRaw(body)
 }
 
 // getRunning lists the running queries, oldest first, or only the one with the URL parameter id.

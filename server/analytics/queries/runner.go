@@ -13,7 +13,9 @@ import (
 	"net/http"
 
 	"spoor/engine/query"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/parser"
+	"spoor/engine/query/result"
 	"spoor/engine/query/sql"
 	"spoor/server/core/api"
 	"spoor/server/core/httpd"
@@ -27,16 +29,23 @@ type Runner struct {
 	SQL    *sql.Engine
 	// Route runs the queries of users. It is Engine.Run, unless the archive sends some to another engine. Set it before the first use.
 	Route func(ctx context.Context, q *parser.Query, opt query.Options) (query.Result, error)
+
+	flights flights
 }
 
 // NewRunner returns the runner of a node.
-func NewRunner(s *store.Store) *Runner {
-	engine := query.New(s.DB, query.Limits{}, s.Now)
-	return &Runner{Store: s, Engine: engine, SQL: sql.New(s.DB, sql.Limits{}), Route: engine.Run}
+func NewRunner(s *store.Store, limits query.Limits) *Runner {
+	engine := query.New(s.DB, limits, s.Now)
+	return &Runner{Store: s, Engine: engine, SQL: sql.New(s.DB, sql.LimitsFor(limits.Memory)), Route: engine.Run}
 }
+
+// parsing limits the queries that are parsed at once. That happens before they wait for their turn, and a large one takes megabytes.
+var parsing = make(chan struct{}, 2)
 
 // Parse returns the syntax tree of a query. The error is an *api.QueryError.
 func Parse(text string) (*parser.Query, error) {
+	parsing <- struct{}{}
+	defer func() { <-parsing }()
 	q, err := parser.Parse(text)
 	return q, Failure(err)
 }
@@ -81,14 +90,20 @@ func (r *Runner) MembersOf(ctx context.Context, cohort *parser.InCohort) (*query
 }
 
 // Encode returns a result as the API shows it. Results are defined for encoding/json, see package api.
-func Encode(result any) ([]byte, error) {
+func (r *Runner) Encode(ctx context.Context, v any) ([]byte, error) {
+	const copies = 4 // the result, the encoder's buffer while it grows, and ours
 	var out bytes.Buffer
-	enc := json.NewEncoder(&out)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(result); err != nil {
-		return nil, fmt.Errorf("encode a result: %w", err)
-	}
-	return out.Bytes(), nil
+	pool := r.Engine.Memory()
+	err := pool.Run(ctx, func(_ context.Context, memory *budget.Account) error {
+		memory.Reserve(copies*result.JSONSize(v, int(pool.PerQuery()/copies)), budget.Result)
+		enc := json.NewEncoder(&out)
+		enc.SetEscapeHTML(false)
+		if err := enc.Encode(v); err != nil {
+			return fmt.Errorf("encode a result: %w", err)
+		}
+		return nil
+	})
+	return out.Bytes(), Failure(err)
 }
 
 // ErrLimit returns the response to a query that exceeds a limit.
@@ -106,12 +121,15 @@ func (r *Runner) ReadFailure(err error) error {
 func Failure(err error) error {
 	var syntax *parser.Error
 	var planned *query.Error
+	var tooMuch *budget.LimitError
 	switch {
 	case errors.As(err, &syntax):
 		return &api.QueryError{
 			Code: syntax.Code, Message: syntax.Message, Line: syntax.Line, Column: syntax.Column,
 			Hint: syntax.Hint,
 		}
+	case errors.As(err, &tooMuch):
+		return api.Fail(http.StatusUnprocessableEntity, "query_limit", "%v", tooMuch)
 	case errors.As(err, &planned) && planned.Code == query.ErrTooMuch:
 		return ErrLimit(planned.Message)
 	case errors.As(err, &planned):

@@ -21,7 +21,7 @@ func Register(env *platform.Env, runner *queries.Runner, sender *notify.Sender) 
 			if err != nil {
 				return nil, err
 			}
-			return queries.Encode(result)
+			return runner.Encode(ctx, result)
 		},
 	})
 	env.Tasks.OnLeader(r.Watch())

@@ -45,7 +45,11 @@ func (a *API) postSQL(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 		if err != nil {
 			return a.sqlFailure(err)
 		}
-		return queries.Respond(ctx, result)
+		body, err := a.runner.Encode(work, result)
+		if err == nil {
+			queries.Respond(ctx, body)
+		}
+		return err
 	})
 }
 

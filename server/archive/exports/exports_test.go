@@ -18,6 +18,7 @@ import (
 	"spoor/engine/erasure"
 	"spoor/engine/event"
 	"spoor/engine/objstore"
+	"spoor/engine/query"
 	"spoor/internal/grep"
 	"spoor/server/analytics/queries"
 	"spoor/server/archive/exports"
@@ -79,7 +80,7 @@ func newWorld(t *testing.T, store objstore.Store) *world {
 func (w *world) restart() { w.x = w.another() }
 
 func (w *world) another() *exports.Exports {
-	return exports.New(w.store, w.back, export.NewEvents(queries.NewRunner(w.back)), exports.Options{Mine: func() bool { return w.leads }, Dir: filepath.Join(w.t.TempDir(), "exports"), EraseWithin: 2 * time.Hour, Now: func() time.Time { return w.now }})
+	return exports.New(w.store, w.back, export.NewEvents(queries.NewRunner(w.back, query.DefaultLimits())), exports.Options{Mine: func() bool { return w.leads }, Dir: filepath.Join(w.t.TempDir(), "exports"), EraseWithin: 2 * time.Hour, Now: func() time.Time { return w.now }})
 }
 
 // fill sends some events an hour for some days.

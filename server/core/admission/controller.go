@@ -20,21 +20,22 @@ import (
 //  2. StartDecoding: a place among the requests on the way to the log, room for their events, and a CPU.
 //  3. DecodingDone gives back the CPU. Release gives back the rest when the response is ready.
 //
-// Queries, exports and operations have a limit each.
+// Queries, exports and operations have a limit each. Queries wait like events, but for up to Options.MaxQueryWait.
 //
 // Requests wait in a queue for each key, and the queues take turns, by the size of the requests. No key
 // gets more than eight ninths of the memory, or of the room before the log, so that other keys find some.
 // A request that waits longer than Options.MaxWait gets a *BusyError. Everything else that the server
 // refuses for lack of capacity returns the same error.
 type Controller struct {
-	opts       Options
-	bodyBytes  *Quota
-	inFlight   *Quota // requests
-	logBytes   *Quota // of events that are decoded or wait for the log
-	cpus       *Quota
-	queries    *Quota
-	exports    chan struct{}
-	operations chan struct{}
+	opts          Options
+	bodyBytes     *Quota
+	inFlight      *Quota // requests
+	logBytes      *Quota // of events that are decoded or wait for the log
+	cpus          *Quota
+	queries       *Quota
+	queuedQueries *Quota // that wait for their turn
+	exports       chan struct{}
+	operations    chan struct{}
 
 	overloaded     atomic.Uint64
 	queriesRefused atomic.Uint64
@@ -42,13 +43,16 @@ type Controller struct {
 
 // Options configure a Controller. All fields are required.
 type Options struct {
-	BodyBytes   int64 // request bodies of one key in memory
-	MaxInFlight int   // requests of one key on the way to the log
-	MaxQueries  int   // at once
-	MaxExports  int   // at once
-	MaxWait     time.Duration
+	BodyBytes    int64         // request bodies of one key in memory
+	MaxInFlight  int           // requests of one key on the way to the log
+	MaxQueries   int           // of one key at once; half as many more are left for other keys
+	MaxExports   int           // at once
+	MaxWait      time.Duration // of requests with events
+	MaxQueryWait time.Duration
 	// CommitLatency returns how long the log takes for an entry when it is not busy.
 	CommitLatency func() time.Duration
+	// OnWrite is called for each request with events. Optional.
+	OnWrite func()
 }
 
 const (
@@ -65,20 +69,24 @@ const (
 	requestCost = 512
 	// usualCompression estimates the size of a compressed body after decompression.
 	usualCompression = 4
+	// So many queries wait at most. Each holds its text.
+	queuedQueriesPerKey = 1024
+	allQueuedQueries    = 2 * queuedQueriesPerKey
 )
 
 // New returns a Controller.
 func New(opts Options) *Controller {
 	cpus := int64(2 * runtime.GOMAXPROCS(0)) // for each CPU, one request that runs and one that wakes up
 	c := &Controller{
-		opts:       opts,
-		bodyBytes:  newSharedQuota(opts.BodyBytes),
-		inFlight:   newSharedQuota(int64(opts.MaxInFlight)),
-		logBytes:   newSharedQuota(logBytesPerKey),
-		cpus:       NewQuota(cpus, cpus),
-		queries:    NewQuota(int64(opts.MaxQueries), int64(opts.MaxQueries)),
-		exports:    make(chan struct{}, opts.MaxExports),
-		operations: make(chan struct{}, 1),
+		opts:          opts,
+		bodyBytes:     newSharedQuota(opts.BodyBytes),
+		inFlight:      newSharedQuota(int64(opts.MaxInFlight)),
+		logBytes:      newSharedQuota(logBytesPerKey),
+		cpus:          NewQuota(cpus, cpus),
+		queries:       NewQuota(int64(opts.MaxQueries+opts.MaxQueries/2), int64(opts.MaxQueries)),
+		queuedQueries: NewQuota(allQueuedQueries, queuedQueriesPerKey),
+		exports:       make(chan struct{}, opts.MaxExports),
+		operations:    make(chan struct{}, 1),
 	}
 	c.logBytes.LimitContended(func() int64 {
 		return sharedLogBytes + sharedBytesPerMicrosecond*opts.CommitLatency().Microseconds()
@@ -125,6 +133,9 @@ func (t *Ticket) GrowBody(bytes int) {
 // StartDecoding waits until the events of a complete body can be decoded.
 func (t *Ticket) StartDecoding(bodyBytes int, compressed bool) error {
 	c := t.c
+	if c.opts.OnWrite != nil {
+		c.opts.OnWrite()
+	}
 	background := context.Background()
 	deadline := time.Now().Add(c.opts.MaxWait)
 	size := int64(bodyBytes)
@@ -169,8 +180,11 @@ func (t *Ticket) Release() {
 
 // StartQuery waits until a query may run. The caller calls done after it.
 func (c *Controller) StartQuery(ctx context.Context, key string) (done func(), err error) {
-	if c.queries.Acquire(ctx, key, 1, 1, c.opts.MaxWait) {
-		return func() { c.queries.Release(key, 1) }, nil
+	if c.queuedQueries.Acquire(ctx, key, 1, 1, 0) {
+		defer c.queuedQueries.Release(key, 1)
+		if c.queries.Acquire(ctx, key, 1, 1, c.opts.MaxQueryWait) {
+			return func() { c.queries.Release(key, 1) }, nil
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 
 func newController() *admission.Controller {
 	return admission.New(admission.Options{
-		BodyBytes: 800, MaxInFlight: 8, MaxQueries: 1, MaxExports: 1, MaxWait: 2 * time.Second,
+		BodyBytes: 800, MaxInFlight: 8, MaxQueries: 1, MaxExports: 1, MaxWait: 2 * time.Second, MaxQueryWait: 2 * time.Second,
 		CommitLatency: func() time.Duration { return 0 },
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"spoor/engine"
 	"spoor/engine/event"
 	"spoor/engine/objstore"
+	"spoor/engine/query/budget"
 	"spoor/segment"
 	"spoor/server/core/admission"
 	"spoor/server/core/api"
@@ -90,6 +91,9 @@ func (s *Server) FailureOf(err error) *api.Failure {
 		return api.Fail(fasthttp.StatusBadRequest, rejected.Code, "%s (byte %d of the body)", rejected.Message, rejected.Offset)
 	case errors.As(err, &busy):
 		return busyFailure(busy)
+	case errors.Is(err, budget.ErrCrowded):
+		return api.Fail(fasthttp.StatusTooManyRequests, "too_many_queries",
+			"other queries need the memory, and this one needs most; try again, or narrow the time range, the events or the breakdown").Again()
 	case errors.Is(err, context.Canceled) && s.ctx.Err() != nil:
 		return s.FailureOf(api.ErrShuttingDown)
 	case errors.Is(err, syscall.ENOSPC):
@@ -123,7 +127,7 @@ func busyFailure(busy *admission.BusyError) *api.Failure {
 			"this key has exceeded its rate; nothing was stored, send the request again later")
 	case admission.Queries:
 		f = api.Fail(fasthttp.StatusTooManyRequests, "too_many_queries",
-			"%d queries are running, which is the limit; try again", busy.Limit)
+			"too many queries are waiting for their turn, of which a key runs %d at once; try again", busy.Limit)
 	case admission.Exports:
 		f = api.Fail(fasthttp.StatusTooManyRequests, "too_many_exports",
 			"%d exports are running, which is the limit; try again", busy.Limit)

@@ -83,6 +83,28 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 			"this path does not exist; GET / lists the API"))
 	}
 	s.finishAudit(ctx, &found)
+	s.holdResponse(ctx)
+}
+
+// holdResponse counts a large response as memory of queries until it is sent. Otherwise, clients that do not read could fill the memory.
+func (s *Server) holdResponse(ctx *fasthttp.RequestCtx) {
+	const large = 16 << 10
+	if s.QueryMemory == nil || ctx.Response.IsBodyStream() || len(ctx.Response.Body()) < large {
+		return
+	}
+	conn := ctx.Conn()
+	release := s.QueryMemory.Hold(int64(cap(ctx.Response.Body())), func() { _ = conn.Close() })
+	ctx.SetUserValue(heldResponseKey{}, heldResponse(release))
+}
+
+type heldResponseKey struct{}
+
+// heldResponse is a user value, which fasthttp closes after it has written the response.
+type heldResponse func()
+
+func (release heldResponse) Close() error {
+	release()
+	return nil
 }
 
 // finish counts and logs a request. It is deferred, and turns a panic into a response.

@@ -8,6 +8,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/valyala/fasthttp"
 
+	"spoor/engine/query/budget"
 	"spoor/server/core/api"
 )
 
@@ -116,5 +117,17 @@ func (s *Server) auditGauges() map[string]func() float64 {
 			_, missed := s.Audit.Lag()
 			return float64(missed)
 		},
+	}
+}
+
+func memoryGauges(pool *budget.Pool) map[string]func() float64 {
+	if pool == nil {
+		return nil
+	}
+	return map[string]func() float64{
+		"spoor_query_memory_bytes":         func() float64 { return float64(pool.Stats().Used) },
+		"spoor_query_memory_limit_bytes":   func() float64 { return float64(pool.Stats().Size) },
+		"spoor_query_memory_refused_total": func() float64 { return float64(pool.Stats().Refused) },
+		"spoor_query_memory_evicted_total": func() float64 { return float64(pool.Stats().Evicted) },
 	}
 }

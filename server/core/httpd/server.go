@@ -21,6 +21,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/event"
+	"spoor/engine/query/budget"
 	"spoor/server/core/admission"
 	"spoor/server/core/api"
 	"spoor/server/core/audit"
@@ -49,6 +50,7 @@ type Options struct {
 	MaxInFlight   int
 	MaxConns      int
 	MaxQueries    int
+	QueryMemory   *budget.Pool         // also holds large responses; nil without queries
 	CommitLatency func() time.Duration // of recent events, for admission
 
 	HeaderTimeout, BodyTimeout, WriteTimeout, IdleTimeout time.Duration
@@ -99,6 +101,10 @@ const maxExports = 8
 
 // New returns a server whose only routes are /healthz, /readyz and /metrics. Call Shutdown and Close in any case.
 func New(opts Options) *Server {
+	var onWrite func()
+	if opts.QueryMemory != nil {
+		onWrite = opts.QueryMemory.Writing
+	}
 	s := &Server{
 		Options:      opts,
 		Metrics:      metrics.NewSet(),
@@ -110,7 +116,7 @@ func New(opts Options) *Server {
 		refusing:     make(chan struct{}, maxRefusing),
 		Admission: admission.New(admission.Options{
 			BodyBytes: opts.BodyMemory, MaxInFlight: opts.MaxInFlight, MaxQueries: opts.MaxQueries, MaxExports: maxExports,
-			MaxWait: opts.WaitTimeout, CommitLatency: opts.CommitLatency,
+			MaxWait: opts.WaitTimeout, MaxQueryWait: opts.QueryTimeout * 2 / 3, CommitLatency: opts.CommitLatency, OnWrite: onWrite,
 		}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -119,6 +125,7 @@ func New(opts Options) *Server {
 	s.forwarder = routing.NewForwarder(opts.Cluster, opts.WaitTimeout, opts.CommitTimeout+opts.WaitTimeout, s.Metrics)
 	s.http = s.newHTTPServer()
 	s.AddGauges(s.requestGauges())
+	s.AddGauges(memoryGauges(opts.QueryMemory))
 	s.AddGauges(routing.Gauges(opts.Cluster))
 	s.Add([]Route{
 		{Method: "GET", Path: "/metrics", Name: "metrics", Key: auth.Read, Node: ThisNode, BeforeReady: true, HTTP: s.getMetrics},

@@ -209,7 +209,7 @@ func (g *group) load(book *ledger, next []int, roundEvents int, r *rand.Rand) (s
 // one that leads, and sometimes all at once, while writers send to all of them.
 func TestFault_AKilledClusterHasEverythingThatItAcknowledgedOnce(t *testing.T) {
 	kills := number(t, "SPOOR_CLUSTER_KILLS", 10, 500)
-	g := startGroup(t, "--memory", "32MiB", "--flush-rows", "1500")
+	g := startGroup(t, "--memory", "128MiB", "--flush-rows", "1500")
 	book, r := newLedger(), rand.New(rand.NewPCG(2, uint64(kills)))
 	next := make([]int, 3) // number of each writer's next event
 	probe := 0
@@ -277,7 +277,7 @@ func TestFault_AKilledClusterHasEverythingThatItAcknowledgedOnce(t *testing.T) {
 // TestFault_ARollingRestartLosesNothingAndHardlyStopsWrites stops one node after the other as an
 // upgrade does; a leader hands the lead over before it goes.
 func TestFault_ARollingRestartLosesNothingAndHardlyStopsWrites(t *testing.T) {
-	g := startGroup(t, "--memory", "32MiB")
+	g := startGroup(t, "--memory", "128MiB")
 	book, r := newLedger(), rand.New(rand.NewPCG(3, 0))
 	next, probe := make([]int, 2), 0
 	var longest time.Duration

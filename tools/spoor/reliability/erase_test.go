@@ -63,7 +63,7 @@ func (l *eraseLedger) check(p *process) {
 func TestFault_AKilledServerBringsNobodyBackWhoWasErased(t *testing.T) {
 	kills := number(t, "SPOOR_KILLS", 8, 200)
 	dir := filepath.Join(t.TempDir(), "data")
-	args := []string{"--data", dir, "--memory", "32MiB", "--flush-rows", "1500"}
+	args := []string{"--data", dir, "--memory", "128MiB", "--flush-rows", "1500"}
 	book, r := &eraseLedger{events: map[string]int{}, erased: map[string]bool{}}, rand.New(rand.NewPCG(2, uint64(kills)))
 	var next [3]int // number of each writer's next user
 	for round := range kills {

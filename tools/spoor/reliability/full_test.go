@@ -60,7 +60,7 @@ func large(r *rand.Rand, n int) numbered {
 func TestFault_AFullDiskRefusesWritesServesReadsAndResumesByItself(t *testing.T) {
 	disk := smallDisk(t, 160<<20)
 	dir := filepath.Join(disk, "data")
-	args := []string{"--data", dir, "--memory", "32MiB", "--flush-rows", "200"}
+	args := []string{"--data", dir, "--memory", "128MiB", "--flush-rows", "200"}
 	p := serve(t, args...)
 	book := newLedger()
 	r := rand.New(rand.NewPCG(5, 5))

@@ -19,7 +19,7 @@ import (
 func TestFault_AKilledServerHasEverythingThatItAcknowledgedOnce(t *testing.T) {
 	kills := number(t, "SPOOR_KILLS", 20, 1000)
 	dir := filepath.Join(t.TempDir(), "data")
-	args := []string{"--data", dir, "--memory", "32MiB", "--flush-rows", "1500"}
+	args := []string{"--data", dir, "--memory", "128MiB", "--flush-rows", "1500"}
 	// So many events a writer sends in large batches before each kill, then few at a time.
 	roundEvents := min(1500, 200_000/kills)
 	book, r := newLedger(), rand.New(rand.NewPCG(1, uint64(kills)))

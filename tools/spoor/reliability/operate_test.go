@@ -49,7 +49,7 @@ func answers(p *process) (all []string) {
 func TestFault_ABackupThatIsTakenUnderLoadAnswersTheSameWhenItIsRestored(t *testing.T) {
 	tmp := t.TempDir()
 	backups, data := filepath.Join(tmp, "backups"), filepath.Join(tmp, "data")
-	p := serve(t, "--data", data, "--backup-dir", backups, "--memory", "32MiB", "--flush-rows", "2000")
+	p := serve(t, "--data", data, "--backup-dir", backups, "--memory", "128MiB", "--flush-rows", "2000")
 	book := newLedger()
 	fill(t, p, book, 0, 4000)
 	var load sync.WaitGroup
@@ -226,7 +226,7 @@ func TestFault_ANodeThatMeetsDamageWhileItLooksForDuplicatesRepairsItself(t *tes
 func TestFault_TinyInsertsNeverMakeManyFiles(t *testing.T) {
 	const requests, maxFiles = 6000, 60
 	data := filepath.Join(t.TempDir(), "data")
-	p := serve(t, "--data", data, "--flush-rows", "25", "--memory", "32MiB")
+	p := serve(t, "--data", data, "--flush-rows", "25", "--memory", "128MiB")
 	book := newLedger()
 	count := func() int {
 		files, err := os.ReadDir(filepath.Join(data, "store"))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"spoor/engine/query/aggregate"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/measure"
@@ -161,7 +162,7 @@ func (x *plan) Partial() (*partial, error) {
 		return nil, err
 	}
 	credits, err := source.EachRange(x.Source, ranges, func(w *scan.Worker) (c *credit, err error) {
-		c = &credit{groups: scan.NewTuples(len(x.Query.By))}
+		c = &credit{groups: x.NewTuples(len(x.Query.By))}
 		if x.Least > 0 {
 			c.persons = x.Units.Persons()
 		}
@@ -191,6 +192,7 @@ func (x *plan) Partial() (*partial, error) {
 }
 
 func (x *plan) partialOf(c *credit) *partial {
+	x.Memory.Reserve(4*budget.SizeOf[channel](len(c.share)), budget.Groups)
 	p := &partial{Conversions: c.conversions, Value: c.value, Persons: c.converted.Count()}
 	for g, share := range c.share {
 		if share.Value() != 0 {
@@ -241,7 +243,7 @@ func (x *plan) channelCosts() ([]channel, error) {
 	if x.cost == nil {
 		return nil, nil
 	}
-	groups := scan.NewTuples(len(x.Query.By))
+	groups := x.NewTuples(len(x.Query.By))
 	costs, err := measure.Run(x.Source, measure.Measurement{
 		Measure: &parser.Measure{Agg: aggregate.Sum, Field: x.Query.Attribution.Cost.Field}, Selection: x.cost, By: x.ByFields(),
 		Times: x.Times(), Periods: x.OnePeriod(),
@@ -269,6 +271,7 @@ func (x *plan) sweepTouches(w *scan.Worker, days []source.Day, conversion, touch
 	c *credit,
 ) error {
 	lookback := x.Query.Attribution.Lookback
+	w.NeedPerPerson(12)
 	last := kernel.NewLastTouch(w.Persons.Lo, w.Persons.Hi)
 	touches := touchReader{
 		x: x, w: w, sel: touch, times: scan.Times{From: x.From - lookback, To: x.To},
@@ -390,6 +393,7 @@ func (x *plan) attribute(events, touches []kernel.Event, c *credit) []kernel.Eve
 		if at.Value == nil || value != value {
 			value = 0
 		}
+		x.Memory.Check()
 		c.add(touches[first:end], value, at)
 	}
 	return touches

@@ -9,6 +9,7 @@ import (
 	"sort"
 
 	"spoor/engine/event"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/result"
 	"spoor/engine/query/scan"
@@ -33,6 +34,8 @@ type plan struct {
 	*source.Source
 	of    *source.Selection
 	after *result.Cursor
+
+	refBytes, chunkBytes int // reserved
 }
 
 func newPlan(src *source.Source) (x *plan, err error) {
@@ -52,7 +55,15 @@ type entry struct {
 }
 
 // isFull reports whether a page with so many events and bytes takes no more.
-func (x *plan) isFull(events, size int) bool { return events == x.Query.Limit || size >= maxPageBytes }
+func (x *plan) isFull(events, size int) bool {
+	return events == x.Query.Limit || size >= x.bytesAtOnce(maxPageBytes)
+}
+
+// bytesAtOnce returns most, or less on a small server.
+func (x *plan) bytesAtOnce(most int) int {
+	const part, least = 12, 4 << 20 // an event of 1 MiB must fit
+	return min(most, max(int(x.Limits.Memory.PerQuery()/part), least))
+}
 
 func (x *plan) Partial() (*partial, error) {
 	p, size := &partial{}, 0
@@ -64,6 +75,7 @@ func (x *plan) Partial() (*partial, error) {
 		}
 		e.JSON = event.AppendJSON(nil, row)
 		size += len(e.JSON)
+		x.Memory.Reserve(cap(e.JSON)+128, budget.Result)
 		p.Events = append(p.Events, e)
 		return nil
 	})
@@ -130,6 +142,7 @@ func (x *plan) eachEvent(want int, f func(*event.Row) error) error {
 		slices.Reverse(days)
 	}
 	w := scan.NewWorker(x.personRange(), x.View.Identity)
+	w.Memory = x.Memory
 	r := &RowReader{View: x.View, chunk: ChunkEvents}
 	defer func() {
 		x.Counters.Took(w.TakeBlocks())
@@ -208,6 +221,7 @@ func (x *plan) nextRefs(w *scan.Worker, day int32, parts []scan.Part, times scan
 			return nil, rest, err
 		}
 		x.Counters.Rows.Add(int64(len(keys.K)))
+		x.Memory.Grow(&x.refBytes, 2*budget.SizeOf[Ref](min(len(refs)+len(keys.K), full)), budget.Events)
 		refs = slices.Grow(refs, min(len(keys.K), full-len(refs)))
 		for j, k := range keys.K {
 			at := segment.KeyTime(k, day)
@@ -251,7 +265,9 @@ func (x *plan) readEvents(r *RowReader, parts []scan.Part, refs []Ref, want int,
 		if end := tieEnd(refs, n-1); end-tieStart(refs, n-1) <= r.chunk {
 			n = end
 		}
-		rows, err := r.Read(parts, refs[:n], MaxChunkBytes)
+		maxBytes := x.bytesAtOnce(MaxChunkBytes)
+		rows, err := r.Read(parts, refs[:n], maxBytes)
+		x.Memory.Grow(&x.chunkBytes, min(r.bytes, maxBytes), budget.Events)
 		if err == ErrTooLong && n > 1 {
 			r.chunk = max(n/ChunkShrink, 1)
 			if err = x.sortTies(r, parts, refs); err == nil {
@@ -262,7 +278,7 @@ func (x *plan) readEvents(r *RowReader, parts []scan.Part, refs []Ref, want int,
 			return given, err
 		}
 		if n >= r.chunk {
-			r.chunk = max(min(2*r.chunk, MaxChunkBytes/4*3/(r.bytes/n)), r.chunk) // leaves room for events that are a bit larger
+			r.chunk = max(min(2*r.chunk, maxBytes/4*3/(r.bytes/n)), r.chunk) // leaves room for events that are a bit larger
 		}
 		slices.SortFunc(rows, func(a, b *event.Row) int {
 			return x.inOrder(cmp.Or(cmp.Compare(a.Time, b.Time), bytes.Compare(a.ID, b.ID)))

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/parser"
@@ -267,7 +268,7 @@ func (x *plan) measureGoal(goal target) (tallies []tally, multiple int, err erro
 	hasResponses := goal.value != nil || ex.Cuped > 0
 	err = x.Parallel(ranges, func(i int, w *scan.Worker) error {
 		p := &parts[i]
-		p.groups = scan.NewTuples(len(x.fields))
+		p.groups = x.NewTuples(len(x.fields))
 		g := &scan.Gather{Fields: x.fields, Groups: p.groups, Value: goal.value}
 		var err error
 		if g.Wanted, err = x.PersonsWith(w, days, x.exposure, x.Times(), sels...); err != nil {
@@ -282,6 +283,7 @@ func (x *plan) measureGoal(goal target) (tallies []tally, multiple int, err erro
 				return nil
 			}
 			for int(tag) >= len(p.variants) {
+				x.Memory.Reserve(2*budget.SizeOf[tally](1)+2*budget.SizeOf[Variant](1), budget.Groups)
 				values := p.groups.Values(uint32(len(p.variants)))
 				t := tally{Variant: values[0]}
 				if len(values) > 1 {
@@ -296,6 +298,7 @@ func (x *plan) measureGoal(goal target) (tallies []tally, multiple int, err erro
 				v.Converted++
 			}
 			if hasResponses && (r.Converted || r.Before != 0) {
+				x.Memory.Reserve(3*budget.SizeOf[response](1), budget.Values)
 				v.Responses = append(v.Responses, r)
 			}
 			return nil
@@ -404,6 +407,7 @@ func (x *plan) compareVariants(out *GoalResult, goal *parser.Goal, control int) 
 		if control < 0 || i == control {
 			continue
 		}
+		x.Memory.Check()
 		v := &variants[i]
 		d := newDifference(samples[i], samples[control])
 		v.difference = d.value()

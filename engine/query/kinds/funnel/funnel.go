@@ -3,9 +3,11 @@ package funnel
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 	"sync"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/parser"
@@ -83,6 +85,7 @@ type plan struct {
 	all      scan.Times
 	days     []source.Day
 	walk     *walker
+	labels   []string // by step
 }
 
 // kernels keeps the memory of a kernel.Funnel between queries.
@@ -99,6 +102,7 @@ func newPlan(src *source.Source) (x *plan, err error) {
 	x.strategy = x.chooseStrategy()
 	x.Strategy = x.strategy.String()
 	for i := range f.Steps {
+		x.labels = append(x.labels, f.Steps[i].Label())
 		for _, part := range f.Steps[i].Parts() {
 			sel, err := x.Select(&part)
 			if err != nil {
@@ -127,6 +131,7 @@ type partial struct {
 	ByGroup []*counts // of a worker: by combination in groups, and nil without persons
 
 	groups *scan.Tuples
+	memory *budget.Account
 	// who, if not nil, is called with the outcome of each unit of a person. sweepSteps ignores it.
 	who func(person uint32, o *outcome)
 }
@@ -137,7 +142,7 @@ func (x *plan) Partial() (*partial, error) {
 		return nil, err
 	}
 	parts, err := source.EachRange(x.Source, ranges, func(w *scan.Worker) (*partial, error) {
-		p := &partial{groups: scan.NewTuples(len(x.Query.By))}
+		p := &partial{groups: x.NewTuples(len(x.Query.By)), memory: x.Memory.Sub()}
 		return p, x.sweepAndWalk(w,
 			func(only scan.Bits) error { return x.sweepFunnel(w, only, p) },
 			func(only scan.Bits) error { return x.walk.run(w, x.days, x.all, only, p) })
@@ -150,7 +155,7 @@ func (x *plan) Partial() (*partial, error) {
 
 func (x *plan) Merge(parts []*partial) *partial {
 	n := len(x.Query.Funnel.Steps)
-	all := newCounts(nil, n)
+	all := newCounts(x.Memory, nil, n)
 	for s := range n {
 		size := 0
 		for _, p := range parts {
@@ -196,6 +201,7 @@ func (x *plan) Compare(a, earlier *Result, times result.TimeRange) {
 	a.Previous = &Previous{times, earlier.FunnelNumbers}
 	compareSteps(a.Previous.Steps, a.Steps)
 	for i := range a.Groups {
+		x.Memory.Check()
 		for k := range a.Previous.Groups {
 			if !a.Groups[i].Other && value.CompareKeys(a.Groups[i].Key, a.Previous.Groups[k].Key) == 0 && !a.Previous.Groups[k].Other {
 				compareSteps(a.Previous.Groups[k].Steps, a.Groups[i].Steps)
@@ -237,22 +243,29 @@ type counts struct {
 	Lags  [][]int64 // by step: time from the first step; nil for the first
 	// Points has the counts of each period; nil without `every`.
 	Points []*counts
+
+	memory *budget.Account
 }
 
-func newCounts(key []any, steps int) *counts {
-	return &counts{Key: key, Users: make([]int, steps), Lags: make([][]int64, steps)}
+// lagBytes is the memory for the time that one unit took to a step, with room to grow and a copy for merging.
+const lagBytes = 24
+
+func newCounts(memory *budget.Account, key []any, steps int) *counts {
+	memory.Reserve(budget.SizeOf[counts](1)+budget.SizeOf[int](steps)+budget.SizeOf[[]int64](steps), budget.Cells)
+	return &counts{memory: memory, Key: key, Users: make([]int, steps), Lags: make([][]int64, steps)}
 }
 
-func newPoints(periods, steps int) []*counts {
+func newPoints(memory *budget.Account, periods, steps int) []*counts {
 	out := make([]*counts, periods)
 	for i := range out {
-		out[i] = newCounts(nil, steps)
+		out[i] = newCounts(memory, nil, steps)
 	}
 	return out
 }
 
 // add counts one person. reached has a bit for each step.
 func (c *counts) add(reached uint64, lag []int64) {
+	c.memory.Reserve(lagBytes*(bits.OnesCount64(reached)-1), budget.Values)
 	for s := range c.Users {
 		if reached>>s&1 != 0 {
 			c.Users[s]++
@@ -270,9 +283,9 @@ func (p *partial) group(combination uint32) *counts {
 	}
 	c := p.ByGroup[combination]
 	if c == nil {
-		c = newCounts(p.groups.Values(combination), len(p.Users))
+		c = newCounts(p.memory, p.groups.Values(combination), len(p.Users))
 		if p.Points != nil {
-			c.Points = newPoints(len(p.Points), len(p.Users))
+			c.Points = newPoints(p.memory, len(p.Points), len(p.Users))
 		}
 		p.ByGroup[combination] = c
 	}
@@ -286,7 +299,7 @@ func (c *counts) merge(o *counts) {
 	}
 	for i := range o.Points {
 		if c.Points == nil {
-			c.Points = newPoints(len(o.Points), len(c.Users))
+			c.Points = newPoints(c.memory, len(o.Points), len(c.Users))
 		}
 		c.Points[i].merge(o.Points[i])
 	}
@@ -297,6 +310,11 @@ func (c *counts) merge(o *counts) {
 func (x *plan) sweep(w *scan.Worker, only scan.Bits, groups *scan.Tuples, then func(k *kernel.Funnel) error) error {
 	days, sels, all := x.days, x.sels, x.all
 	withTags := len(x.Query.By) > 0
+	bytesPerStep := 16
+	if withTags {
+		bytesPerStep = 32
+	}
+	w.NeedPerPerson(bytesPerStep * len(sels))
 	k := kernels.Get().(*kernel.Funnel)
 	defer kernels.Put(k)
 	k.Reset(len(sels), x.Query.Funnel.Within, w.Persons.Lo, w.Persons.Hi, withTags)
@@ -341,6 +359,7 @@ func (x *plan) sweepFunnel(w *scan.Worker, only scan.Bits, p *partial) error {
 		p.Open = k.Open(x.View.DataThrough)
 		p.Lags = make([][]int64, len(x.sels))
 		for s := 1; s < len(x.sels); s++ {
+			p.memory.Reserve(lagBytes*len(k.Lags(s))*(1+min(len(x.Query.By), 1)), budget.Values)
 			p.Lags[s] = slices.Clone(k.Lags(s))
 		}
 		p.Convert = slices.Clip(p.Lags[len(x.sels)-1]) // a walk after the sweep appends to both
@@ -370,10 +389,11 @@ func (x *plan) funnelPoints(points []*counts) []Point {
 }
 
 func (x *plan) funnelSteps(users []int, lags [][]int64) []Step {
-	out := make([]Step, len(users))
+	x.Memory.Check()
+	out := budget.Make[Step](x.Memory, len(users), budget.Cells)
 	before := 0 // the last required step
 	for s := range users {
-		out[s] = Step{Event: x.Query.Funnel.Steps[s].Label(), Users: users[s], Conversion: result.Share(users[s], users[0])}
+		out[s] = Step{Event: x.labels[s], Users: users[s], Conversion: result.Share(users[s], users[0])}
 		out[s].StepConversion = out[s].Conversion
 		if s > 0 {
 			out[s].StepConversion = result.Share(users[s], users[before])
@@ -404,7 +424,7 @@ func (x *plan) funnelGroups(a *Result, groups []*counts) {
 		})
 	}
 	if len(others) > 0 {
-		rest := newCounts(result.OtherKey(len(x.Query.By)), len(a.Steps))
+		rest := newCounts(x.Memory, result.OtherKey(len(x.Query.By)), len(a.Steps))
 		for _, c := range others {
 			rest.merge(c)
 		}

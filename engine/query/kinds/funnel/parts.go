@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 )
@@ -48,7 +49,9 @@ type partOrder struct {
 }
 
 // orders returns all orders in which the parts of each step can happen.
-func (p *stepParts) orders() []*partOrder {
+func (p *stepParts) orders(memory *budget.Account) []*partOrder {
+	rules := p.rules
+	rules.Memory = memory
 	places := [][]int{{}}
 	from := 0
 	for _, to := range p.end {
@@ -63,7 +66,7 @@ func (p *stepParts) orders() []*partOrder {
 	}
 	out := make([]*partOrder, len(places))
 	for i, place := range places {
-		out[i] = &partOrder{place, kernel.NewChain(p.rules), kernel.NewSearch(p.rules, false)}
+		out[i] = &partOrder{place, kernel.NewChain(rules), kernel.NewSearch(rules, false)}
 	}
 	return out
 }

@@ -37,7 +37,7 @@ func Persons(src *source.Source, at result.Cell) (*source.CellPersons, error) {
 	found := make([]*source.CellPersons, len(ranges))
 	err = x.Parallel(ranges, func(i int, w *scan.Worker) error {
 		found[i] = x.CellPersons(at)
-		cell := &cell{CellPersons: found[i], at: at, keys: keys, x: x, groups: scan.NewTuples(len(x.Query.By))}
+		cell := &cell{CellPersons: found[i], at: at, keys: keys, x: x, groups: x.NewTuples(len(x.Query.By))}
 		return x.sweepAndWalk(w,
 			func(only scan.Bits) error { return cell.sweep(w, only) },
 			func(only scan.Bits) error { return cell.walk(w, only) })
@@ -92,7 +92,7 @@ func (c *cell) sweep(w *scan.Worker, only scan.Bits) error {
 }
 
 func (c *cell) walk(w *scan.Worker, only scan.Bits) error {
-	p := &partial{groups: c.groups, who: func(person uint32, o *outcome) {
+	p := &partial{groups: c.groups, memory: w.Memory, who: func(person uint32, o *outcome) {
 		hasReached := o.reached>>(c.at.Step-1)&1 != 0
 		if hasReached && !(c.at.Lost && c.x.wentOn(o, c.at.Step)) {
 			c.addIfInGroup(person, o.group)

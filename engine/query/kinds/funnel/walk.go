@@ -2,8 +2,10 @@ package funnel
 
 import (
 	"math"
+	"math/bits"
 	"slices"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/result"
@@ -89,11 +91,11 @@ func (k *walker) run(w *scan.Worker, days []source.Day, all scan.Times, only sca
 		p.Users, p.Lags = make([]int, n), make([][]int64, n)
 	}
 	if !x.Query.Every.IsZero() {
-		p.Points = newPoints(k.periods.Len(), n)
+		p.Points = newPoints(p.memory, k.periods.Len(), n)
 	}
 	g := &scan.Gather{
 		Fields: x.ByFields(), Groups: p.groups, HoldFields: k.hold,
-		HoldGroups: scan.NewTuples(len(k.hold)), Wanted: only,
+		HoldGroups: x.NewTuples(len(k.hold)), Wanted: only,
 	}
 	g.All = k.everything()
 	switch {
@@ -109,18 +111,19 @@ func (k *walker) run(w *scan.Worker, days []source.Day, all scan.Times, only sca
 			return err
 		}
 	}
-	u := &unitWalk{walker: k, p: p, chain: kernel.NewChain(k.rules)}
+	rules := k.rules
+	rules.Memory = w.Memory
+	u := &unitWalk{walker: k, p: p, chain: kernel.NewChain(rules)}
 	u.out.at, u.out.lag = make([]int64, n), make([]int64, n)
 	if k.parts != nil {
-		u.orders = k.parts.orders()
+		u.orders = k.parts.orders(w.Memory)
 	}
 	if k.strategy.kind == searchChains {
-		u.search = kernel.NewSearch(k.rules, len(x.Query.Funnel.Holding) > 0)
+		u.search = kernel.NewSearch(rules, len(x.Query.Funnel.Holding) > 0)
 	}
 	if k.rules.StrictExclusions {
-		r := k.rules
-		r.Exclude = nil
-		u.unvoided = kernel.NewChain(r)
+		rules.Exclude = nil
+		u.unvoided = kernel.NewChain(rules)
 	}
 	return x.EachPersonExcluding(w, days, k.sels, k.voids, all, g, func(person uint32, events []kernel.Event) error {
 		if only != nil && !only.Has(int(person-w.Persons.Lo)) {
@@ -181,6 +184,7 @@ func (u *unitWalk) eachValue(events []kernel.Event, groups *scan.Tuples) {
 		if slices.Contains(done, value) {
 			continue
 		}
+		u.x.Memory.Check()
 		done = append(done, value)
 		copy(unit, events)
 		for j := range unit {
@@ -204,6 +208,7 @@ func (u *unitWalk) held(events []kernel.Event) []uint32 {
 	values := u.values[:0]
 	for i := range events {
 		if h := events[i].Hold; h != 0 && events[i].Steps&first != 0 && !slices.Contains(values, h) {
+			u.x.Memory.Check()
 			values = append(values, h)
 		}
 	}
@@ -261,6 +266,7 @@ type outcome struct {
 // solve returns the outcome of the chains that begin in [from, to), or nil if there is none. With byValue, all
 // events of a chain have the same value.
 func (u *unitWalk) solve(events []kernel.Event, from, to int64, byValue bool) *outcome {
+	u.x.Memory.Check()
 	o := &u.out
 	o.depth = 0
 	o.reached = 0
@@ -486,6 +492,7 @@ func (u *unitWalk) add(o *outcome, events []kernel.Event) {
 	if u.p.who != nil {
 		u.p.who(u.person, o)
 	}
+	u.p.memory.Reserve(lagBytes*bits.OnesCount64(o.reached), budget.Values)
 	n := u.rules.Steps
 	for s := range n {
 		if o.reached>>s&1 != 0 {

@@ -5,12 +5,12 @@ import (
 	"math"
 
 	"spoor/engine/query/aggregate"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/measure"
 	"spoor/engine/query/parser"
 	"spoor/engine/query/result"
-	"spoor/engine/query/scan"
 	"spoor/engine/query/source"
 )
 
@@ -66,12 +66,13 @@ func newPlan(x *source.Source) (*plan, error) {
 
 // Partial returns all numbers, because the buckets depend on their percentiles.
 func (x *plan) Partial() (*kernel.Floats, error) {
-	values, err := measure.Run(x.Source, x.measurement, scan.NewTuples(0))
+	values, err := measure.Run(x.Source, x.measurement, x.NewTuples(0))
 	if err != nil {
 		return nil, err
 	}
 	values.Grow(1)
 	numbers := &kernel.Floats{}
+	x.Memory.Reserve(8*int(values.Events[0]), budget.Values)
 	for v := range values.State.(aggregate.Lister).List(0).All() {
 		if math.Abs(v) <= largestInHistogram {
 			numbers.Add(v)

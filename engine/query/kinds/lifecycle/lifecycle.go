@@ -4,6 +4,7 @@ package lifecycle
 import (
 	"slices"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/result"
 	"spoor/engine/query/scan"
@@ -144,6 +145,7 @@ func (x *plan) newLifecycleGroups(a *Result, found *source.PersonGroups, active,
 	}
 	listed, place := x.ListPersonGroups(found)
 	a.By = x.ByNames()
+	x.Memory.Reserve(len(listed)*b.Len()*(budget.SizeOf[Point](1)+source.TimeBytes), budget.Cells)
 	for _, g := range listed {
 		group := Group{Key: g.Key, Other: g.Other, Points: make([]Point, b.Len())}
 		for i := range group.Points {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/kinds/sessions"
@@ -82,8 +83,14 @@ type Counts struct {
 
 func newPathCounts() *Counts { return &Counts{Links: map[linkKey]linkCount{}} }
 
-func (c *Counts) add(person uint32, k linkKey) {
+// linkBytes is the memory of a link in a map, in that of all workers, and in a list.
+const linkBytes = 256
+
+func (c *Counts) add(memory *budget.Account, person uint32, k linkKey) {
 	n := c.Links[k]
+	if n.Count == 0 {
+		memory.Reserve(linkBytes, budget.Groups)
+	}
 	n.Count++
 	if n.last != person+1 {
 		n.last = person + 1
@@ -268,7 +275,7 @@ func (w *pathWalk) begin() *scan.Gather {
 		g.Fields = append(g.Fields, w.x.Field(q.Paths.Of))
 		if w.x.fromBit|w.x.toBit != 0 {
 			g.HoldFields = []scan.Field{{Kind: scan.FieldEvent}}
-			g.HoldGroups = scan.NewTuples(1)
+			g.HoldGroups = w.x.NewTuples(1)
 			w.events = g.HoldGroups
 		}
 	} else if len(q.By) > 0 {
@@ -278,7 +285,7 @@ func (w *pathWalk) begin() *scan.Gather {
 		return g
 	}
 	g.Fields = append(g.Fields, w.x.ByFields()...)
-	g.Groups = scan.NewTuples(len(g.Fields))
+	g.Groups = w.x.NewTuples(len(g.Fields))
 	w.values = g.Groups
 	w.atLast = make([]bool, len(g.Fields))
 	for i := range q.By {
@@ -307,6 +314,7 @@ func (w *pathWalk) step(e *kernel.Event, isEnd bool) int {
 		}
 		*known = knownStep{seen: true, step: noStep}
 		if name != "" {
+			w.x.Memory.Reserve(128+len(name), budget.Groups)
 			known.step = w.steps.of(name)
 		}
 	}
@@ -399,13 +407,13 @@ func (w *pathWalk) count(c *Counts, person uint32) {
 	last := len(w.path) - 1
 	for d := 1; d <= min(p.Depth, last); d++ {
 		if p.IsBackward() {
-			c.add(person, linkKey{d, w.path[last-d], w.path[last-d+1]})
+			c.add(w.x.Memory, person, linkKey{d, w.path[last-d], w.path[last-d+1]})
 		} else {
-			c.add(person, linkKey{d, w.path[d-1], w.path[d]})
+			c.add(w.x.Memory, person, linkKey{d, w.path[d-1], w.path[d]})
 		}
 	}
 	if p.To == nil && last <= p.Depth {
-		c.add(person, linkKey{last, w.path[last], noStep})
+		c.add(w.x.Memory, person, linkKey{last, w.path[last], noStep})
 	}
 }
 
@@ -424,6 +432,7 @@ func (w *pathWalk) group(session []kernel.Event) *pathGroup {
 	text := result.KeyString(key)
 	g := w.groups[text]
 	if g == nil {
+		w.x.Memory.Reserve(4*linkBytes, budget.Groups)
 		g = &pathGroup{key, newPathCounts()}
 		w.groups[text] = g
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"spoor/engine/query/aggregate"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/measure"
@@ -74,10 +75,7 @@ func (x *plan) returnedSince(c *partial, back *source.Selection, times scan.Time
 	for _, set := range c.Started {
 		cohort.Or(set)
 	}
-	returned := make([]index.Bits, x.Query.Retention.Periods)
-	for k := range returned {
-		returned[k] = index.NewBits(n)
-	}
+	returned := x.NewSets(x.Query.Retention.Periods)
 	days := x.DaysOf(times)
 	ranges, err := x.AlignedRanges(days, x.start, back)
 	if err != nil {
@@ -85,6 +83,7 @@ func (x *plan) returnedSince(c *partial, back *source.Selection, times scan.Time
 	}
 	length := x.Query.Every.Duration()
 	return returned, x.Parallel(ranges, func(_ int, w *scan.Worker) error {
+		w.NeedPerPerson(3 * 8)
 		size := w.Persons.Hi - w.Persons.Lo
 		first := make([]int64, size) // time of the first event; 0 for none
 		err := x.EachKeys(w, days, x.start, x.Times(), func(day int32, keys []uint64) {
@@ -208,7 +207,7 @@ func (x *plan) findCohorts() (p *partial, err error) {
 		return p, err
 	}
 	m := measure.Measurement{Measure: x.value, Selection: x.back, Times: returns, Periods: x.columns}
-	if p.Values, err = measure.Run(x.Source, m, scan.NewTuples(0)); err == nil {
+	if p.Values, err = measure.Run(x.Source, m, x.NewTuples(0)); err == nil {
 		p.Values.GrowGroups(1)
 	}
 	return p, err
@@ -303,8 +302,16 @@ func (x *plan) newCohort(period int) Cohort {
 	// With `relative`, a column is there as soon as it is over for those who started first.
 	last := x.lastPeriod(period)
 	begun := x.Begun(x.columns) - last
-	c := Cohort{T: x.FormatLocal(x.periods.Starts[period]), Retained: []int{}}
-	for _, column := range r.Columns() {
+	columns := r.Columns()
+	bytesPerColumn := 8
+	if r.Value != nil {
+		bytesPerColumn += 8
+	}
+	most := max(min(len(columns), begun), 0)
+	x.Memory.Check()
+	x.Memory.Reserve(budget.SizeOf[Cohort](1)+source.TimeBytes+most*bytesPerColumn, budget.Cells)
+	c := Cohort{T: x.FormatLocal(x.periods.Starts[period]), Retained: make([]int, 0, most)}
+	for _, column := range columns {
 		if column.From >= begun {
 			break
 		}
@@ -411,17 +418,14 @@ func (x *plan) returned(sel *source.Selection, times scan.Times, b *source.Perio
 	if want == 1 {
 		return x.PersonSets(sel, times, b)
 	}
-	n := x.Units.Persons()
-	sets := make([]index.Bits, b.Len())
-	for i := range sets {
-		sets[i] = index.NewBits(n)
-	}
+	sets := x.NewSets(b.Len())
 	days := x.DaysOf(times)
 	ranges, err := x.AlignedRanges(days, sel)
 	if err != nil {
 		return nil, err
 	}
 	return sets, x.Parallel(ranges, func(_ int, w *scan.Worker) error {
+		w.NeedPerPerson(4 + 8)
 		// Events are ordered by time, so one period at a time is enough.
 		in, count := make([]int32, w.Persons.Hi-w.Persons.Lo), make([]int64, w.Persons.Hi-w.Persons.Lo)
 		return x.EachKeys(w, days, sel, times, func(day int32, keys []uint64) {
@@ -457,16 +461,17 @@ func (x *plan) retentionGroups(a *Result, sets *partial) {
 	for cohort, s := range starts.Each() {
 		group := place[s.Group]
 		c := &a.Groups[group].Cohorts[cohort]
+		x.Memory.Check()
 		c.Size++
 		x.countReturns(sets, columns, s.Person, cohort, c.Retained)
 		if sets.Values == nil {
 			continue
 		}
 		if sums[group] == nil {
-			sums[group] = make([][]kernel.Sum, b.Len())
+			sums[group] = budget.Make[[]kernel.Sum](x.Memory, b.Len(), budget.Cells)
 		}
 		if sums[group][cohort] == nil {
-			sums[group][cohort] = make([]kernel.Sum, x.Query.Retention.Periods)
+			sums[group][cohort] = budget.Make[kernel.Sum](x.Memory, x.Query.Retention.Periods, budget.Cells)
 		}
 		for k := range sums[group][cohort] {
 			sets.addValue(&sums[group][cohort][k], cohort+k, s.Person)

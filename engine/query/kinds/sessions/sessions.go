@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/parser"
@@ -79,6 +80,9 @@ type Group struct {
 	Points []Point `json:"points,omitempty"`
 }
 
+// sessionBytes is the memory of a session: its duration, with room to grow or to find the median, and its person.
+const sessionBytes = 20
+
 // sessionCell describes the sessions of one group and period.
 type sessionCell struct {
 	kernel.SessionTotals
@@ -145,7 +149,7 @@ func (x *plan) Partial() (*partial, error) {
 }
 
 func (x *plan) Merge(parts []*partial) *partial {
-	sum := &partial{Groups: scan.NewTuples(len(x.Query.By))}
+	sum := &partial{Groups: x.NewTuples(len(x.Query.By))}
 	for _, p := range parts {
 		for tag, c := range p.Cells {
 			if !slices.ContainsFunc(c, func(t sessionCell) bool { return t.Sessions+t.Others > 0 }) {
@@ -232,8 +236,9 @@ func (c *sessionConditions) meets(s *kernel.Session) bool {
 // sessionMarks reads the events of a day that meet the conditions.
 type sessionMarks struct {
 	*sessionConditions
-	keys  []source.DayKeys // by condition
-	marks []kernel.Marks
+	keys     []source.DayKeys // by condition
+	marks    []kernel.Marks
+	reserved int // bytes
 }
 
 func newSessionMarks(c *sessionConditions) *sessionMarks {
@@ -243,12 +248,15 @@ func newSessionMarks(c *sessionConditions) *sessionMarks {
 }
 
 func (m *sessionMarks) read(x *plan, w *scan.Worker, d *source.Day, times scan.Times) ([]kernel.Marks, error) {
+	bytes := 0
 	for i, sel := range m.sels {
 		keys := &m.keys[i]
 		keys.WithRows = m.value != nil && m.goal == 1<<i
 		if err := x.ReadKeys(w, d, sel, times, keys); err != nil {
 			return nil, err
 		}
+		bytes += 8 * cap(keys.K)
+		w.Memory.Grow(&m.reserved, bytes, budget.Events)
 		m.marks[i].Keys = keys.K
 		if keys.WithRows {
 			var err error
@@ -270,10 +278,11 @@ func (x *plan) sessionsByPerson(b *source.Periods, days []source.Day, sel *sourc
 	}
 	parts := make([]*partial, x.Shares(ranges))
 	for i := range parts {
-		parts[i] = &partial{Groups: scan.NewTuples(len(x.Query.By))}
+		parts[i] = &partial{Groups: x.NewTuples(len(x.Query.By))}
 	}
 	return parts, x.InShares(ranges, func(share int, w *scan.Worker) error {
-		p := parts[share]
+		p, memory := parts[share], x.Memory.Sub()
+		w.NeedPerPerson(56)
 		add := func(s *kernel.Session) {
 			if !x.BeginsInRange(s.Start) {
 				return
@@ -289,6 +298,7 @@ func (x *plan) sessionsByPerson(b *source.Periods, days []source.Day, sel *sourc
 				}
 				return
 			}
+			memory.Reserve(sessionBytes, budget.Values)
 			cell.Add(s.Person, s.End-s.Start, s.Events)
 			if s.Met&conditions.goal != 0 {
 				value := kernel.Sum{Total: s.Value, Lost: s.Lost}
@@ -397,18 +407,25 @@ func (x *plan) sessionsByDay(b *source.Periods, days []source.Day, sel *source.S
 		stitch = kernel.NewStitch(x.Query.Sessions.Gap, middle.emit)
 		all    = []*sessionSweep{middle}
 	)
-	err = x.Parallel(ranges, func(i int, w *scan.Worker) error {
+	take := func() *sessionSweep {
 		mu.Lock()
+		defer mu.Unlock()
 		if len(free) == 0 {
 			free = append(free, x.newSessionSweep(b))
 			all = append(all, free[0])
 		}
 		s := free[len(free)-1]
 		free = free[:len(free)-1]
-		mu.Unlock()
+		return s
+	}
+	err = x.Parallel(ranges, func(i int, w *scan.Worker) error {
+		s := take()
 		d, mine := of[i], &kernel.Pieces{}
 		err := x.cutDay(w, d, sel, times, &s.line,
-			func(p *kernel.Pieces) { p.Whole(d.Number, x.Query.Sessions.Gap, mine, s.emit) })
+			func(p *kernel.Pieces) {
+				x.Memory.Reserve(sessionBytes*len(p.First), budget.Values)
+				p.Whole(d.Number, x.Query.Sessions.Gap, mine, s.emit)
+			})
 		if err != nil {
 			return err
 		}
@@ -553,7 +570,9 @@ func (x *plan) sessionPoints(b *source.Periods, cells []sessionCell) []Point {
 	if x.Query.Every.IsZero() {
 		return nil
 	}
-	out := make([]Point, len(cells))
+	const numberBytes = 9 * 8 // that the totals point to
+	x.Memory.Reserve(len(cells)*(source.TimeBytes+numberBytes), budget.Cells)
+	out := budget.Make[Point](x.Memory, len(cells), budget.Cells)
 	for i := range cells {
 		out[i] = Point{
 			T: x.FormatLocal(b.Starts[i]), SessionsTotals: x.totals(cells[i : i+1]),
@@ -564,7 +583,8 @@ func (x *plan) sessionPoints(b *source.Periods, cells []sessionCell) []Point {
 }
 
 func (x *plan) sessionCells(b *source.Periods) []sessionCell {
-	cells := make([]sessionCell, b.Len())
+	x.Memory.Check()
+	cells := budget.Make[sessionCell](x.Memory, b.Len(), budget.Cells)
 	for i := range cells {
 		cells[i].Persons.N = x.Units.Persons()
 		cells[i].Buyers.N = x.Units.Persons()

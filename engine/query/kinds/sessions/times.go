@@ -81,6 +81,7 @@ func activeUntil(x *source.Source, sel *source.Selection, gap, start int64, way 
 func activePersons(x *source.Source, w *scan.Worker, days []source.Day, sel *source.Selection, times scan.Times, gap, start int64,
 	way direction,
 ) (int64, error) {
+	w.NeedPerPerson(8)
 	latest := make([]int64, w.Persons.Hi-w.Persons.Lo) // time of the last event without a pause before it
 	for i := range latest {
 		latest[i] = start

@@ -2,6 +2,7 @@
 package stickiness
 
 import (
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/result"
 	"spoor/engine/query/source"
@@ -60,7 +61,7 @@ func (x *plan) Partial() (*partial, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &partial{Active: make([]uint32, x.Units.Persons())}
+	p := &partial{Active: budget.Make[uint32](x.Memory, x.Units.Persons(), budget.Persons)}
 	for _, set := range sets[:x.Begun(x.periods)] {
 		for _, person := range set.AppendOrdinals(nil) {
 			p.Active[person]++
@@ -112,6 +113,7 @@ func (x *plan) stickinessGroups(a *Result, found *source.PersonGroups, periods [
 	}
 	listed, place := x.ListPersonGroups(found)
 	a.By = x.ByNames()
+	x.Memory.Reserve(budget.SizeOf[Day](len(listed)*len(a.Days)), budget.Cells)
 	for _, g := range listed {
 		a.Groups = append(a.Groups, Group{Key: g.Key, Other: g.Other, Days: newStickinessDays(len(a.Days))})
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"spoor/engine/query/aggregate"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kernel"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/measure"
@@ -94,6 +95,7 @@ func (x *plan) sketch(m measure.Measurement) (*scan.Sketch, error) {
 		return nil, nil
 	}
 	reader := measure.NewReader(x.Source, m)
+	defer reader.Close()
 	ranges, err := reader.FromDirectories(x.DaysOf(m.Times))
 	if err != nil || len(ranges) == 0 {
 		return nil, err
@@ -105,6 +107,7 @@ func (x *plan) sketch(m measure.Measurement) (*scan.Sketch, error) {
 	sketches := make([]*scan.Sketch, measure.WorkersFor(x.Source, ranges))
 	for i := range sketches {
 		sketches[i] = scan.NewSketch(rows)
+		x.Memory.Reserve(8*len(sketches[i].Counters()), budget.Groups)
 	}
 	err = measure.EachRange(x.Source, ranges, func(worker int, w *scan.Worker, s *measure.RowRange) error {
 		if err := x.Yield(); err != nil {
@@ -177,7 +180,9 @@ func (x *plan) mostFrequent(m measure.Measurement, agg aggregate.Func) (values [
 // count returns all values in no order.
 func (x *plan) count(m measure.Measurement, agg aggregate.Func) (values []Value, err error) {
 	m.Measure = &parser.Measure{Agg: agg}
-	groups := scan.NewTuples(1)
+	m.Memory = x.Memory.Sub()
+	defer m.Memory.Reset()
+	groups := scan.NewTuples(1, m.Memory)
 	cells, err := measure.Run(x.Source, m, groups)
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"spoor/engine/query/aggregate"
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/measure"
 	"spoor/engine/query/parser"
@@ -121,6 +122,7 @@ func (x *plan) planMeasure(m *parser.Measure) error {
 		by = nil
 	}
 	for side := range x.sides {
+		x.Memory.Reserve(3*budget.SizeOf[partRange](x.periods.Len()), budget.Cells)
 		w, err := x.windows(m.Window, side)
 		if err != nil {
 			return err
@@ -139,11 +141,11 @@ type partial struct {
 }
 
 func (x *plan) Partial() (p *partial, err error) {
-	p = &partial{Groups: scan.NewTuples(len(x.Query.By)), Cells: make([]*measure.Cells, len(x.measurements))}
+	p = &partial{Groups: x.NewTuples(len(x.Query.By)), Cells: make([]*measure.Cells, len(x.measurements))}
 	for i, m := range x.measurements {
 		groups := p.Groups
 		if m.Total {
-			groups = scan.NewTuples(0)
+			groups = x.NewTuples(0)
 		}
 		if p.Cells[i], err = measure.Run(x.Source, m.Measurement, groups); err != nil {
 			return nil, err
@@ -153,7 +155,7 @@ func (x *plan) Partial() (p *partial, err error) {
 }
 
 func (x *plan) Merge(parts []*partial) *partial {
-	sum := &partial{Groups: scan.NewTuples(len(x.Query.By))}
+	sum := &partial{Groups: x.NewTuples(len(x.Query.By))}
 	for i, m := range x.measurements {
 		cells := measure.NewCells(x.Source, m.Measure, m.Periods.Len())
 		for _, p := range parts {
@@ -201,7 +203,7 @@ func (x *plan) Refine(whole *partial) (*partial, error) {
 		cells := measure.NewCells(x.Source, m.Measure, m.Periods.Len())
 		if !m.Total {
 			m.Except = except
-			groups := scan.NewTuples(len(m.By))
+			groups := x.NewTuples(len(m.By))
 			found, err := measure.Run(x.Source, m.Measurement, groups)
 			if err != nil {
 				return nil, err
@@ -247,6 +249,10 @@ func (x *plan) seriesData(p *partial) (all []seriesData) {
 	}
 	for i := range x.Query.Trend.Series {
 		data := seriesData{Series: &x.Query.Trend.Series[i], ranges: make([][]*windowed, x.sides), persons: make([][]*windowed, x.sides)}
+		data.label = data.Label()
+		if data.Name == "" {
+			data.event = data.Measures[0].Of.Label()
+		}
 		for range data.Measures {
 			take(data.ranges)
 			if x.Least > 0 {
@@ -262,8 +268,9 @@ func (x *plan) seriesData(p *partial) (all []seriesData) {
 // compared with, if any.
 type seriesData struct {
 	*parser.Series
-	ranges  [][]*windowed
-	persons [][]*windowed // personsOf each measure, if small groups are hidden
+	label, event string // as in the result
+	ranges       [][]*windowed
+	persons      [][]*windowed // personsOf each measure, if small groups are hidden
 }
 
 // has reports whether a period has any events that the series counts.
@@ -289,7 +296,8 @@ func (s seriesData) total(r, group int) *float64 {
 }
 
 func (s seriesData) together(groups []trendGroup) seriesData {
-	return seriesData{Series: s.Series, ranges: together(s.ranges, groups), persons: together(s.persons, groups)}
+	s.ranges, s.persons = together(s.ranges, groups), together(s.persons, groups)
+	return s
 }
 
 func together(ranges [][]*windowed, groups []trendGroup) [][]*windowed {
@@ -357,6 +365,7 @@ func (x *plan) trendGroups(all []seriesData, groups *scan.Tuples, guard *result.
 	}
 	ordered := make([]trendGroup, groups.Len())
 	for g := range ordered {
+		x.Memory.Check()
 		ordered[g] = trendGroup{index: g, key: groups.Values(uint32(g))}
 		for _, s := range all {
 			ordered[g].size += s.size(current, g)
@@ -395,10 +404,9 @@ func (x *plan) trendSeries(a *Result, s seriesData, listed, rest []trendGroup) {
 // oneSeries returns the series of a group.
 func (x *plan) oneSeries(s seriesData, g trendGroup) Series {
 	b := x.periods
-	out := Series{Measure: s.Label(), Key: g.key, Points: make([]Point, b.Len())}
-	if s.Name == "" {
-		out.Event = s.Measures[0].Of.Label()
-	}
+	x.Memory.Check()
+	x.Memory.Reserve(budget.SizeOf[Series](1)+b.Len()*(source.TimeBytes+8*x.sides), budget.Cells)
+	out := Series{Measure: s.label, Event: s.event, Key: g.key, Points: budget.Make[Point](x.Memory, b.Len(), budget.Cells)}
 	begun := b.Len()
 	if !x.Query.Every.IsZero() {
 		begun = x.Begun(b)

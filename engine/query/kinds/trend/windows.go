@@ -139,6 +139,9 @@ func (m *windowed) cellOver(group int, in partRange) (c *measure.Cells, i int) {
 	}
 	s := &m.sum
 	if s.cells == nil || s.group != group || s.from != in.from || s.to > in.to {
+		if s.cells != nil {
+			s.cells.Release()
+		}
 		s.cells = m.Like(1)
 		s.cells.Grow(1)
 		s.group = group

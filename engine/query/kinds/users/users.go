@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"spoor/engine/query/budget"
 	"spoor/engine/query/kinds"
 	"spoor/engine/query/result"
 	"spoor/engine/query/source"
@@ -58,6 +59,7 @@ func (x *plan) Partial() (*partial, error) {
 		return nil, err
 	}
 	// Looking up a name is slow, so times alone decide who can be on the page.
+	x.Memory.Reserve(4*set.Count(), budget.Persons)
 	persons := set.AppendOrdinals(nil)
 	slices.SortFunc(persons, func(p, q uint32) int { return x.order(entry{First: first[p]}, entry{First: first[q]}) })
 	p := &partial{Count: len(persons)}
@@ -70,6 +72,7 @@ func (x *plan) Partial() (*partial, error) {
 			continue
 		}
 		if e.Name = x.Units.Name(person); x.after == nil || x.order(e, entry{x.after.Time, string(x.after.ID)}) > 0 {
+			x.Memory.Reserve(96+len(e.Name), budget.Result)
 			p.Page = append(p.Page, e)
 		}
 	}
