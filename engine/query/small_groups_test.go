@@ -38,6 +38,7 @@ func openShop(t *testing.T) *query.Engine {
 			if person == 0 {
 				price = `,"price":4711,"coupon":9`
 			}
+			price += map[bool]string{true: `,"vip":1,"weight":1e9`, false: `,"vip":0,"weight":1`}[person == 0]
 			add(person, c.name, "buy", "2", price)
 			if c.name == "AT" {
 				add(person, c.name, "view", "3", "")
@@ -74,6 +75,15 @@ func TestSmallGroupsAreHidden(t *testing.T) {
 		{`trend count of view every day`, `[] - 100 - - | hidden 0`},
 		{`trend count of view where country != "AT" every day`, `[] - 97 - - | hidden 0`},
 		{`trend sum(coupon) of buy`, `small_group`},
+		// Everybody has a value, but only that of one person counts.
+		{`trend sum(price * vip) of buy`, `small_group`},
+		{`trend sum(price * weight) of buy`, `small_group`},
+		{`trend avg(price * vip) of buy`, `small_group`},
+		{`trend stddev(price * vip) of buy`, `small_group`},
+		{`trend avg(max(price * vip) per user) of buy`, `small_group`},
+		{`trend sum(price * vip) of buy by country`, `small_group`},
+		{`attribution buy by page value price * weight`, `small_group`},
+		{`trend median(price) of buy`, `hidden`},
 		{`trend avg(coupon) of buy`, `small_group`},
 		{`trend distinct(coupon) of buy`, `small_group`},
 		{`trend sum(coupon) of buy, count of buy`, `[] - | [] 100 | hidden 0`},
@@ -100,6 +110,14 @@ func TestSmallGroupsAreHidden(t *testing.T) {
 			continue
 		}
 		require.Equal(t, c.want, written(a.(*query.TrendResult)), c.text)
+	}
+}
+
+func TestTheValueOfSessionsIsNotThatOfOnePerson(t *testing.T) {
+	e := openShop(t)
+	for value, isShown := range map[string]bool{"price": true, "weight": false, "vip": false} {
+		a, _ := seenBy(t, e, "sessions goal buy value "+value)
+		require.Equal(t, isShown, a.(*query.SessionsResult).Value != nil, value)
 	}
 }
 

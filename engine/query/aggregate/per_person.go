@@ -127,6 +127,14 @@ func (s *PerPerson) List(i int) *kernel.Floats {
 	return list
 }
 
+// Count returns how many persons are behind a cell. If they have the values of a field, ofValues decides that.
+func (s *PerPerson) Count(i int, ofValues func([]float64) int) int {
+	if !s.spec.PerPerson.HasField() {
+		return len(s.Cells[i].Persons)
+	}
+	return ofValues(s.numbers(i))
+}
+
 // Persons returns the persons with a value in a cell, in no order.
 func (s *PerPerson) Persons(i int) []uint32 { return s.Cells[i].Persons }
 

@@ -1,6 +1,10 @@
 package result
 
-import "slices"
+import (
+	"maps"
+	"math"
+	"slices"
+)
 
 // Codes of queries that somebody who sees no small groups cannot run.
 const (
@@ -133,3 +137,47 @@ func CountFigure(n *int, in *HiddenNumbers, at int) *Figure {
 		in.Add(at)
 	}}
 }
+
+// minCover is how large the rest of a sum must be to conceal a part of it, as a share of that part.
+const minCover = 0.1
+
+// Contributors returns how many persons are behind a sum, given what each of them adds to it. It reorders and changes parts.
+//
+// Having a value is not enough: a factor that is 0 or tiny for all others leaves the value of one person. So the largest parts
+// count up to the first one that all smaller ones together cannot conceal. This is the p% rule of statistical disclosure
+// control, applied to any number of persons.
+func Contributors(parts []float64) int {
+	for i, part := range parts {
+		parts[i] = math.Abs(part)
+	}
+	slices.Sort(parts)
+	persons, smaller := 0, 0.0
+	for i, part := range parts {
+		if smaller < minCover*part {
+			persons = len(parts) - i
+		}
+		smaller += part
+	}
+	return persons
+}
+
+// Parts has what each person adds to a sum, by ordinal. The zero value is empty.
+type Parts map[uint32]float64
+
+// Add adds to the part of a person.
+func (p *Parts) Add(person uint32, v float64) {
+	if *p == nil {
+		*p = Parts{}
+	}
+	(*p)[person] += v
+}
+
+// Merge adds other parts.
+func (p *Parts) Merge(o Parts) {
+	for person, v := range o {
+		p.Add(person, v)
+	}
+}
+
+// Persons returns the Contributors.
+func (p Parts) Persons() int { return Contributors(slices.Collect(maps.Values(p))) }

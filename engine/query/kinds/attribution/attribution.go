@@ -72,19 +72,18 @@ type credit struct {
 	visits      []kernel.Event
 	channels    []bool // by tag: it is a channel
 
-	// Persons with a conversion, and a value if there is one; only counted to hide small groups.
-	persons   int // number of all persons; 0 to count none
+	// The value of each person with a conversion; only kept to hide small groups.
+	hides     bool
 	person    uint32
-	converted kernel.OrdinalSet
-	untouched kernel.OrdinalSet
-	touched   []kernel.OrdinalSet // by tag
+	converted result.Parts
+	untouched result.Parts
+	touched   []result.Parts // by tag
 }
 
-// note adds the current person to a set.
-func (c *credit) note(to *kernel.OrdinalSet, hasValue bool) {
-	if c.persons > 0 && hasValue {
-		to.N = c.persons
-		to.Add(c.person)
+// note adds to the part of the current person.
+func (c *credit) note(to *result.Parts, value float64) {
+	if c.hides {
+		to.Add(c.person, value)
 	}
 }
 
@@ -142,8 +141,8 @@ func newPlan(src *source.Source) (x *plan, err error) {
 type partial struct {
 	Conversions int
 	Value       kernel.Sum
-	Persons     int       // with a conversion; only counted to hide small groups
-	Channels    []channel // conversions and costs without a channel have the key null
+	Persons     result.Parts // see credit
+	Channels    []channel    // conversions and costs without a channel have the key null
 }
 
 func (x *plan) Partial() (*partial, error) {
@@ -161,10 +160,7 @@ func (x *plan) Partial() (*partial, error) {
 		return nil, err
 	}
 	credits, err := source.EachRange(x.Source, ranges, func(w *scan.Worker) (c *credit, err error) {
-		c = &credit{groups: scan.NewTuples(len(x.Query.By))}
-		if x.Least > 0 {
-			c.persons = x.Units.Persons()
-		}
+		c = &credit{groups: scan.NewTuples(len(x.Query.By)), hides: x.Least > 0}
 		g := &scan.Gather{Fields: x.ByFields(), Groups: c.groups, Value: x.value}
 		if at.Model == parser.ModelLastTouch {
 			return c, x.sweepTouches(w, days, x.conversion, x.touch, x.value, c)
@@ -191,14 +187,14 @@ func (x *plan) Partial() (*partial, error) {
 }
 
 func (x *plan) partialOf(c *credit) *partial {
-	p := &partial{Conversions: c.conversions, Value: c.value, Persons: c.converted.Count()}
+	p := &partial{Conversions: c.conversions, Value: c.value, Persons: c.converted}
 	for g, share := range c.share {
 		if share.Value() != 0 {
-			p.Channels = append(p.Channels, channel{Key: c.groups.Values(uint32(g)), Share: share, Worth: c.worth[g], Persons: c.touched[g].Count()})
+			p.Channels = append(p.Channels, channel{Key: c.groups.Values(uint32(g)), Share: share, Worth: c.worth[g], Persons: c.touched[g]})
 		}
 	}
 	if c.none[0].Value() > 0 {
-		p.Channels = append(p.Channels, channel{Key: result.OtherKey(len(x.Query.By)), Share: c.none[0], Worth: c.none[1], Persons: c.untouched.Count()})
+		p.Channels = append(p.Channels, channel{Key: result.OtherKey(len(x.Query.By)), Share: c.none[0], Worth: c.none[1], Persons: c.untouched})
 	}
 	return p
 }
@@ -209,7 +205,7 @@ func (x *plan) Merge(parts []*partial) *partial {
 	for _, p := range parts {
 		sum.Conversions += p.Conversions
 		sum.Value.Merge(p.Value)
-		sum.Persons += p.Persons
+		sum.Persons.Merge(p.Persons)
 		for i := range p.Channels {
 			c := &p.Channels[i]
 			channels.At(c.Key, channel{Key: c.Key}).merge(c)
@@ -222,18 +218,26 @@ func (x *plan) Merge(parts []*partial) *partial {
 // Hide implements kinds.Hider. Finish has made small channels part of "other".
 func (x *plan) Hide(a *Result) (isVisible bool) { return !x.TooFew(a.persons) }
 
+// persons returns how many persons are behind some conversions and their value.
+func (x *plan) persons(values result.Parts) int {
+	if x.value == nil {
+		return len(values)
+	}
+	return values.Persons()
+}
+
 // channel has the numbers of one channel.
 type channel struct {
 	Key                []any
 	Share, Worth, Cost kernel.Sum
-	Persons            int // behind the share
+	Persons            result.Parts // behind the share
 }
 
 func (c *channel) merge(o *channel) {
 	c.Share.Merge(o.Share)
 	c.Worth.Merge(o.Worth)
 	c.Cost.Merge(o.Cost)
-	c.Persons += o.Persons
+	c.Persons.Merge(o.Persons)
 }
 
 // channelCosts adds up the costs by channel. Events without a channel belong to the key null, as conversions do.
@@ -295,18 +299,17 @@ func (x *plan) sweepTouches(w *scan.Worker, days []source.Day, conversion, touch
 			if value != nil && worth[i] == worth[i] {
 				v = worth[i]
 			}
-			hasValue := value == nil || v != 0
 			c.person = segment.KeyPerson(keys.K[i])
 			c.conversions++
 			c.value.Add(v)
-			c.note(&c.converted, hasValue)
+			c.note(&c.converted, v)
 			if age > lookback {
 				c.none[0].Add(1)
 				c.none[1].Add(v)
-				c.note(&c.untouched, hasValue)
+				c.note(&c.untouched, v)
 				return
 			}
-			c.give(tag, 1, v, hasValue)
+			c.give(tag, 1, v)
 		})
 	}
 	return nil
@@ -435,19 +438,18 @@ func (c *credit) firstOfVisits(touches []kernel.Event) []kernel.Event {
 
 // add shares out one conversion among its touches, which are ordered by time.
 func (c *credit) add(touches []kernel.Event, value float64, at *parser.Attribution) {
-	hasValue := at.Value == nil || value != 0
 	c.conversions++
 	c.value.Add(value)
-	c.note(&c.converted, hasValue)
+	c.note(&c.converted, value)
 	touches = c.firstOfVisits(touches)
 	n := len(touches)
 	if n == 0 {
 		c.none[0].Add(1)
 		c.none[1].Add(value)
-		c.note(&c.untouched, hasValue)
+		c.note(&c.untouched, value)
 		return
 	}
-	give := func(e *kernel.Event, share float64) { c.give(e.Tag, share, value, hasValue) }
+	give := func(e *kernel.Event, share float64) { c.give(e.Tag, share, value) }
 	switch at.Model {
 	case parser.ModelFirstTouch:
 		give(&touches[0], 1)
@@ -491,13 +493,13 @@ func positionShares(weights [3]float64, n int) (first, middle, last float64) {
 	return weights[0] / total, weights[1] / total / float64(max(1, n-2)), weights[2] / total
 }
 
-func (c *credit) give(tag uint32, share, value float64, hasValue bool) {
+func (c *credit) give(tag uint32, share, value float64) {
 	for int(tag) >= len(c.share) {
 		c.share = append(c.share, kernel.Sum{})
 		c.worth = append(c.worth, kernel.Sum{})
-		c.touched = append(c.touched, kernel.OrdinalSet{})
+		c.touched = append(c.touched, nil)
 	}
-	c.note(&c.touched[tag], hasValue)
+	c.note(&c.touched[tag], share*value)
 	c.share[tag].Add(share)
 	c.worth[tag].Add(share * value)
 }
@@ -505,7 +507,7 @@ func (c *credit) give(tag uint32, share, value float64, hasValue bool) {
 func decay(age, halfLife int64) float64 { return math.Exp2(-float64(age) / float64(halfLife)) }
 
 func (x *plan) Finish(whole *partial) (*Result, error) {
-	a := &Result{Touchpoints: []Touchpoint{}, Conversions: whole.Conversions, persons: whole.Persons}
+	a := &Result{Touchpoints: []Touchpoint{}, Conversions: whole.Conversions, persons: x.persons(whole.Persons)}
 	withValue, withCost := x.value != nil, x.cost != nil
 	sums := whole.Channels
 	slices.SortFunc(sums, func(p, q channel) int {
@@ -525,7 +527,7 @@ func (x *plan) Finish(whole *partial) (*Result, error) {
 		}
 		return t
 	}
-	listed, others := result.ListGroups(&x.Guard, sums, func(c channel) int { return c.Persons })
+	listed, others := result.ListGroups(&x.Guard, sums, func(c channel) int { return x.persons(c.Persons) })
 	for i := range listed {
 		var key any = listed[i].Key
 		if len(x.Query.By) == 1 {

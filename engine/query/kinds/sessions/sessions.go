@@ -85,8 +85,9 @@ type sessionCell struct {
 	Others      int // sessions that `with` or `without` leaves out
 	Conversions int
 	Value       kernel.Sum
-	// Persons with a conversion, and a value if the query adds them up; and those of others.
-	Buyers, Strangers kernel.OrdinalSet
+	// Only to hide small groups: the value of each person with a conversion, and the persons of others.
+	Buyers    result.Parts
+	Strangers kernel.OrdinalSet
 }
 
 func (c *sessionCell) merge(o *sessionCell) {
@@ -94,7 +95,7 @@ func (c *sessionCell) merge(o *sessionCell) {
 	c.Others += o.Others
 	c.Conversions += o.Conversions
 	c.Value.Merge(o.Value)
-	c.Buyers.Merge(&o.Buyers)
+	c.Buyers.Merge(o.Buyers)
 	c.Strangers.Merge(&o.Strangers)
 }
 
@@ -295,8 +296,8 @@ func (x *plan) sessionsByPerson(b *source.Periods, days []source.Day, sel *sourc
 				cell.Value.Merge(value)
 				if least := x.Query.Sessions.AtLeast; least == 0 || value.Value() >= float64(least) {
 					cell.Conversions++
-					if x.Least > 0 && (conditions.value == nil || s.Value != 0) {
-						cell.Buyers.Add(s.Person)
+					if x.Least > 0 {
+						cell.Buyers.Add(s.Person, s.Value)
 					}
 				}
 			}
@@ -567,7 +568,6 @@ func (x *plan) sessionCells(b *source.Periods) []sessionCell {
 	cells := make([]sessionCell, b.Len())
 	for i := range cells {
 		cells[i].Persons.N = x.Units.Persons()
-		cells[i].Buyers.N = x.Units.Persons()
 		cells[i].Strangers.N = x.Units.Persons()
 	}
 	return cells
@@ -582,7 +582,7 @@ func (x *plan) totals(cells []sessionCell) SessionsTotals {
 			t.merge(&cells[i])
 		}
 	}
-	out := SessionsTotals{Sessions: t.Sessions, Users: t.Persons.Count(), buyers: t.Buyers.Count(), others: t.Strangers.Count()}
+	out := SessionsTotals{Sessions: t.Sessions, Users: t.Persons.Count(), buyers: x.buyers(t.Buyers), others: t.Strangers.Count()}
 	q := x.Query.Sessions
 	if len(q.With)+len(q.Without) > 0 {
 		all := t.Sessions + t.Others

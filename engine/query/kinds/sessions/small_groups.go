@@ -81,3 +81,11 @@ func buyersFigure(t *SessionsTotals) *result.Figure {
 		t.ValuePerSession = nil
 	}}
 }
+
+// buyers returns how many persons are behind the conversions and their value.
+func (x *plan) buyers(values result.Parts) int {
+	if x.Query.Sessions.Value == nil {
+		return len(values)
+	}
+	return values.Persons()
+}

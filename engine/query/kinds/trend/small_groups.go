@@ -32,7 +32,7 @@ func (x *plan) Hide(a *Result) (isVisible bool) {
 	})
 }
 
-// personsOf returns a measure over the same events that knows how many persons have a value in them.
+// personsOf returns a measure over the same events that knows what each person contributes to it.
 func personsOf(m *parser.Measure) *parser.Measure {
 	of := *m
 	of.Agg = aggregate.Avg
@@ -47,6 +47,8 @@ func personsOf(m *parser.Measure) *parser.Measure {
 		} else {
 			of.Of.Where = parser.Conjoin(of.Of.Where, exists)
 		}
+	case m.PerUser != nil:
+		of.PerUser = m.PerUser
 	default:
 		of.PerUser = &parser.UserValue{Agg: aggregate.Sum, Field: *input}
 	}

@@ -91,7 +91,7 @@ func newPlan(src *source.Source) (x *plan, err error) {
 			case m.Window.Cumulative:
 				err = x.Refuse("the difference between two totals", "leave out `cumulative`")
 			case !m.Agg.Definition().ShowsNoEvent:
-				err = x.Refuse("the value of one event", "use avg, median or sum")
+				err = x.Refuse("the value of one event", "use avg or sum")
 			}
 			if err == nil {
 				err = x.planMeasure(m)

@@ -117,13 +117,13 @@ func (m *windowed) over(group int, in partRange) (v float64, ok bool) {
 	return c.Finish(i)
 }
 
-// personsOver returns how many persons have a value in some parts together. The measure must be one with a value per user.
+// personsOver returns how many persons are behind the value of some parts together. The measure must be one with a value per user.
 func (m *windowed) personsOver(group int, in partRange) int {
 	c, i := m.cellOver(group, in)
 	if !c.Has(i) {
 		return 0
 	}
-	return len(c.State.(*aggregate.PerPerson).Persons(i))
+	return c.State.(*aggregate.PerPerson).Count(i, result.Contributors)
 }
 
 // cellOver returns a cell with everything in some parts. It is valid until the next call.
