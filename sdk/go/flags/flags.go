@@ -34,7 +34,7 @@ import (
 type Options struct {
 	Endpoint string // URL of the server, such as https://spoor.example.com
 	ReadKey  string // for the rules
-	WriteKey string // for flags that the server evaluates
+	WriteKey string // for flags that the server evaluates; a server-side one if they are server-side only
 	// File keeps the latest rules, for a start without a connection. Empty: none.
 	File string
 	// Timeout limits how long New waits for the rules, and a call for the server; 2 s.

@@ -46,7 +46,10 @@ export interface Parts {
 export interface Client {
   track(name: string, properties?: Members, options?: EventOptions): void;
   page(properties?: Members, options?: EventOptions): void;
-  /** Says who the person is: what was done before under the anonymousId was done by this user. Another user than before gets another anonymousId. */
+  /**
+   * Says who the person is: what was done before under the anonymousId was done by this user. Another user than before gets another anonymousId.
+   * If the write key verifies identities, userId is the signed one from your backend.
+   */
   identify(userId: string, traits?: Members, options?: EventOptions): void;
   /** Says that an anonymousId was this user all along; the user and anonymousId of now where they are left out. */
   alias(userId?: string, previousId?: string): void;
@@ -68,6 +71,9 @@ export interface Client {
 const DAY = 86_400_000;
 const MAX_HELD = 100;
 const MAX_UNSETTLED = 200; // events for the beacon
+
+/** A user ID without the signature of the backend, which changes with the secret. */
+const unsigned = (userId = "") => userId.replace(/\.[\da-f]{64}$/, "");
 
 /** State that ends with the page. */
 function memoryKeeper(): StateKeeper {
@@ -256,7 +262,7 @@ export function init(options: Options, parts: Parts = {}): Client {
     page: (properties, options) => capture(PAGE, properties, undefined, options),
     identify: (userId, traits, options) => {
       const state = keeper.get();
-      if (state.userId && state.userId !== String(userId)) {
+      if (state.userId && unsigned(state.userId) !== unsigned(String(userId))) {
         client.reset();
       }
       keeper.get().userId = String(userId);
@@ -291,7 +297,7 @@ export function init(options: Options, parts: Parts = {}): Client {
     variant: (experiment, unit) => {
       const { userId, anonymousId } = person();
       const expose = (properties: Members) => capture(EXPOSURE, properties);
-      const variant = parts.variant?.(experiment, unit || userId || (anonymousId as string), o, session(now()), expose);
+      const variant = parts.variant?.(experiment, unit || unsigned(userId) || (anonymousId as string), o, session(now()), expose);
       keeper.save();
       return variant || "";
     },

@@ -1,4 +1,4 @@
-import { createHash, webcrypto } from "node:crypto";
+import { createHash, createHmac, webcrypto } from "node:crypto";
 import {
   type CommonOptions,
   DROPPED,
@@ -59,6 +59,11 @@ const MAX_EXPOSURES = 20_000;
 /** Longest event that a server takes, in bytes of JSON. */
 const MAX_EVENT = 1 << 20;
 const DAY = 86_400_000;
+
+/** The user ID for a page whose write key verifies identities. secret is the identity secret of that key, and stays in the backend. */
+export function signUserId(secret: string, userId: string): string {
+  return `${userId}.${createHmac("sha256", secret).update(userId).digest("hex")}`;
+}
 
 /** Starts a client. */
 export function init(options: Options): Client {
