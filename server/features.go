@@ -60,7 +60,7 @@ func (s *Server) addFeatures(opts *Options) {
 	persons.Register(env, runner)
 	boards.Register(env, runner, annotations.Register(env))
 	alerts.Register(env, runner, sender)
-	scheduled := reports.Register(env, runner, sender)
+	scheduled := reports.Register(env, runner, sender, s.Members.IsBlocked)
 	metrics.Register(env, runner, opts.RemoteWrite)
 	featureFlags := flags.Register(env, runner, s.intake)
 	features.Register(env, runner, featureFlags)
@@ -73,8 +73,8 @@ func (s *Server) addFeatures(opts *Options) {
 	channels.Register(env, sender)
 
 	// Access.
-	members.Register(env, s.Members, members.APIOptions{Provider: opts.Provider, UserRole: opts.UserRole, OnRemoval: scheduled.RemoveReader})
 	keys.Register(env, s.Members)
+	members.Register(env, s.Members, members.APIOptions{Provider: opts.Provider, UserRole: opts.UserRole, OnRemoval: scheduled.RemoveReader})
 	projects.Register(env, opts.Projects, s.Members)
 	privacy.Register(env, runner, erasures.Register(env, opts.Maintenance.BackupsWith), s.intake.Governance)
 

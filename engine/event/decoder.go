@@ -25,6 +25,7 @@ type Decoder struct {
 	untimed []int  // rows whose time will be the time of receipt
 	source  []byte
 	allow   func(name []byte) bool // nil allows all names
+	verify  Verifier
 
 	// The current event.
 	data    []byte
@@ -276,6 +277,8 @@ func (d *Decoder) commit(p int, newID func() [16]byte) (row int, assigned bool) 
 		return d.fail(CodeNotAllowed, p, "this key may not send events named %.100q", d.text(f.name)), false
 	case d.Full():
 		return d.fail(CodeBatchFull, p, "the batch is full; send fewer events per request"), false
+	case !d.verifyUser():
+		return d.fail(CodeUnverified, p, UnverifiedHelp), false
 	}
 	if d.limits.Placeholders != nil && d.hasBothIDs() {
 		if id := d.ignorePlaceholder(); id != nil {

@@ -107,5 +107,6 @@ const (
 	CodeBadProperties = "bad_properties"
 	CodeNoConsent     = "no_consent"        // dropped by a Governor; not an error of the client
 	CodeNotAllowed    = "event_not_allowed" // by Decoder.Restrict
+	CodeUnverified    = "unverified_user"   // by Decoder.Verify
 	CodeBatchFull     = "batch_full"        // call Seal and add the event again
 )

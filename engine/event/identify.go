@@ -56,6 +56,10 @@ func (d *Decoder) identifyValid(data []byte) (*Identify, *Reject) {
 		d.malformed(p, "unexpected text after the call; send one call per request")
 		return nil, d.rej
 	}
+	if !d.verifyUser() {
+		d.fail(CodeUnverified, 0, UnverifiedHelp)
+		return nil, d.rej
+	}
 	if placeholder := d.rejectedPlaceholder(); placeholder != nil {
 		d.fail(CodeBadPerson, 0, "%q is a placeholder that identifies nobody; send the user's id", placeholder)
 		return nil, d.rej
@@ -70,6 +74,10 @@ func (d *Decoder) identifyValid(data []byte) (*Identify, *Reject) {
 	}
 	if call.UserID == nil && call.AnonymousID == nil {
 		d.fail(CodeMissingPerson, 0, "userId or anonymousId is required, as a non-empty string")
+		return nil, d.rej
+	}
+	if d.verify != nil && call.UserID == nil && len(d.leaves) > 0 { // the anonymousId may be linked to a user
+		d.fail(CodeUnverified, 0, UnverifiedHelp)
 		return nil, d.rej
 	}
 	for i := range d.leaves {

@@ -41,6 +41,8 @@ type Database interface {
 	Tables() ([]Table, error)
 	// Run passes each row of a statement to use. readsData is false if it only asks which tables there are.
 	Run(ctx context.Context, s sql.Statement, readsData bool, use func(row []any) error) error
+	// OnRevoke has end called as soon as the client has lost its access, unless stop was called before.
+	OnRevoke(end func()) (stop func())
 }
 
 // Options configure a Server.
@@ -70,6 +72,7 @@ type session struct {
 	database, user string
 	id, secret     int32
 	status         types.ServerStatus
+	unwatch        func() // ends db.OnRevoke
 
 	mu       sync.Mutex
 	settings map[string]string
@@ -186,6 +189,10 @@ func (s *Server) signIn(ctx context.Context, database, user, password string) (c
 	}
 	_ = client.conn.SetReadDeadline(time.Time{}) // pools keep idle connections
 	c := &session{db: db, database: database, user: user, status: types.ServerIdle, settings: map[string]string{}}
+	c.unwatch = db.OnRevoke(func() { // open portals end with the connection
+		_ = client.conn.Close()
+		c.stop()
+	})
 	s.mu.Lock()
 	s.last++
 	c.id, c.secret = s.last, newSecret()
@@ -196,6 +203,7 @@ func (s *Server) signIn(ctx context.Context, database, user, password string) (c
 
 func (s *Server) closed(ctx context.Context) error {
 	if c := sessionOf(ctx); c != nil {
+		c.unwatch()
 		c.stop()
 		s.mu.Lock()
 		delete(s.sessions, c.id)

@@ -11,9 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+type noData struct{ Database }
+
+func (noData) OnRevoke(func()) func() { return func() {} }
+
 func TestOnlyClientsThatSignInAndFollowTheProtocolKeepTheirConnection(t *testing.T) {
 	t.Parallel()
-	s, err := New(Options{Now: time.Now, SignInTimeout: time.Second, SignIn: func(_, _, _ string, _ netip.Addr) (Database, error) { return nil, nil }})
+	s, err := New(Options{Now: time.Now, SignInTimeout: time.Second, SignIn: func(_, _, _ string, _ netip.Addr) (Database, error) { return noData{}, nil }})
 	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

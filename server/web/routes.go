@@ -109,9 +109,10 @@ func (p *pages) getRoot(ctx *fasthttp.RequestCtx, _ httpd.Target) error {
 	ctx.Response.Header.SetContentType("text/plain; charset=utf-8")
 	ctx.Response.Header.Set(fasthttp.HeaderVary, "Accept")
 	address := "http://" + ctx.Conn().LocalAddr().String()
-	if ctx.IsTLS() { // the certificate is valid for a name
-		address = "https://" + string(ctx.Host())
+	if ctx.IsTLS() || httpd.Prefix(ctx) != "" { // the certificate is valid for a name, and a proxy has its own address
+		address = httpd.Scheme(ctx) + "://" + string(ctx.Host())
 	}
+	address += httpd.BasePath(ctx)
 	for i, part := range p.welcome { // in parts, so that a flood of requests allocates little
 		if i > 0 {
 			ctx.Response.AppendBodyString(address)

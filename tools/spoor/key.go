@@ -36,16 +36,23 @@ type apiKey struct {
 	Rate        float64  `json:"rate,omitempty"`         // per second
 	AddressRate float64  `json:"address_rate,omitempty"` // per second
 	Static      bool     `json:"static,omitempty"`       // set on the server's command line
+
+	Creator        string `json:"creator,omitempty"` // ID of a member
+	ServerSide     bool   `json:"server_side,omitempty"`
+	VerifyIdentity bool   `json:"verify_identity,omitempty"`
+	IdentitySecret string `json:"identity_secret,omitempty"` // like Key
 }
 
 type keyCreateCmd struct {
-	Kind        string   `help:"Permissions: ${enum}. write sends events, read runs queries, collect gets the settings of a collector, admin does everything." enum:"write,read,collect,admin" required:"" placeholder:"KIND"`
-	Source      string   `help:"Source name stored with the events of a write key." placeholder:"NAME"`
-	Name        string   `help:"Name of the key; SOURCE-KIND by default." placeholder:"NAME"`
-	Origins     []string `help:"Websites that may use the key, such as https://shop.example or https://*.shop.example; any by default." placeholder:"ORIGIN"`
-	Events      []string `help:"Event names that a write key may send; * matches any text." placeholder:"PATTERN"`
-	Rate        float64  `help:"Maximum events (write keys) or requests (other keys) per second." placeholder:"N"`
-	AddressRate float64  `help:"The same limit for each IP address." placeholder:"N"`
+	Kind           string   `help:"Permissions: ${enum}. write sends events and evaluates flags, read runs queries, collect gets the settings of a collector, admin does everything." enum:"write,read,collect,admin" required:"" placeholder:"KIND"`
+	Source         string   `help:"Source name stored with the events of a write key." placeholder:"NAME"`
+	Name           string   `help:"Name of the key; SOURCE-KIND by default." placeholder:"NAME"`
+	Origins        []string `help:"Websites that may use the key, such as https://shop.example or https://*.shop.example; any by default." placeholder:"ORIGIN"`
+	Events         []string `help:"Event names that a write key may send; * matches any text." placeholder:"PATTERN"`
+	Rate           float64  `help:"Maximum events (write keys) or requests (other keys) per second." placeholder:"N"`
+	AddressRate    float64  `help:"The same limit for each IP address." placeholder:"N"`
+	ServerSide     bool     `help:"Let a write key evaluate server-side flags, too. Keep such a key secret."`
+	VerifyIdentity bool     `help:"Let a write key accept only user IDs that your backend has signed. Prints the secret for that on a second line."`
 	jsonFlag
 }
 
@@ -61,7 +68,7 @@ func (keyCreateCmd) Help() string {
 func (c *keyCreateCmd) Run(ctx context.Context, env *environment) error {
 	return createKey(ctx, env, c.jsonFlag, apiKey{
 		Name: c.Name, Kind: c.Kind, Source: c.Source, Origins: c.Origins, Events: c.Events, Rate: c.Rate,
-		AddressRate: c.AddressRate,
+		AddressRate: c.AddressRate, ServerSide: c.ServerSide, VerifyIdentity: c.VerifyIdentity,
 	})
 }
 
@@ -75,11 +82,16 @@ func createKey(ctx context.Context, env *environment, output jsonFlag, body any)
 		return json.NewEncoder(env.Stdout).Encode(k)
 	}
 	env.notef("%s key %s, id %s. Save it now; it is not shown again:\n", k.Kind, k.Name, k.ID)
-	return env.printf("%s\n", k.Key)
+	if err := env.printf("%s\n", k.Key); err != nil || k.IdentitySecret == "" {
+		return err
+	}
+	env.notef("Identity secret, with which your backend signs user IDs. Never put it into a page or an app:\n")
+	return env.printf("%s\n", k.IdentitySecret)
 }
 
 type keyRotateCmd struct {
-	Name string `arg:"" help:"Name of the key."`
+	Name           string `arg:"" help:"Name of the key."`
+	VerifyIdentity bool   `help:"Let the new key accept only user IDs that your backend has signed."`
 	jsonFlag
 }
 
@@ -91,7 +103,10 @@ func (keyRotateCmd) Help() string {
 
 // Run implements the command.
 func (c *keyRotateCmd) Run(ctx context.Context, env *environment) error {
-	return createKey(ctx, env, c.jsonFlag, map[string]string{"rotate": c.Name})
+	return createKey(ctx, env, c.jsonFlag, struct {
+		Rotate         string `json:"rotate"`
+		VerifyIdentity bool   `json:"verify_identity,omitempty"`
+	}{c.Name, c.VerifyIdentity})
 }
 
 type keyListCmd struct {
@@ -148,6 +163,12 @@ func mayOf(k apiKey) string {
 	if len(k.Events) > 0 {
 		parts = append(parts, "events "+strings.Join(k.Events, ","))
 	}
+	if k.VerifyIdentity {
+		parts = append(parts, "signed user IDs")
+	}
+	if k.ServerSide {
+		parts = append(parts, "server-side")
+	}
 	if k.Rate > 0 {
 		parts = append(parts, fmt.Sprintf("%g/s", k.Rate))
 	}
@@ -163,7 +184,7 @@ type keyRevokeCmd struct {
 
 // Help implements kong.HelpProvider.
 func (keyRevokeCmd) Help() string {
-	return examples("The server rejects the key as soon as the command returns. Other nodes follow within moments.",
+	return examples("The server rejects the key as soon as the command returns. Other nodes follow, and open connections end, within two seconds.",
 		"spoor key revoke 0f61d5a09ce24b7f")
 }
 

@@ -3,12 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
+	"spoor/server/core/api"
 	"spoor/server/core/auth"
 	"spoor/tools/internal/client"
 )
@@ -40,6 +43,7 @@ type memberList struct {
 		Role  string    `json:"role"`
 		Ends  time.Time `json:"ends"`
 	} `json:"invitations"`
+	LeftBehind []api.Grant `json:"left_behind"`
 }
 
 type memberListCmd struct {
@@ -70,6 +74,9 @@ func (x *memberListCmd) Run(ctx context.Context, env *environment) error {
 	}
 	for _, i := range list.Invitations {
 		rows = append(rows, []string{cmp.Or(i.Email, "-"), "-", i.Role + " (invited)", "-", "-"})
+	}
+	for _, g := range list.LeftBehind {
+		env.notef("A former admin created the %s.\n", describeGrant(g))
 	}
 	return env.list(rows, "No members. Invite one: spoor member invite anna@shop.example --role owner")
 }
@@ -129,6 +136,7 @@ func (env *environment) findMember(ctx context.Context, email string) (*member, 
 type memberRoleCmd struct {
 	Email string `arg:"" help:"Email address of the member."`
 	Role  string `arg:"" help:"New role: ${enum}." enum:"owner,admin,analyst,viewer"`
+	revokeFlag
 }
 
 // Run implements the command.
@@ -137,8 +145,12 @@ func (x *memberRoleCmd) Run(ctx context.Context, env *environment) error {
 	if err != nil {
 		return err
 	}
-	return env.do(ctx, client.Request{Method: http.MethodPut, Path: "/api/members/" + url.PathEscape(m.ID), Body: map[string]string{"role": x.Role}},
+	err = env.do(ctx, client.Request{Method: http.MethodPut, Path: "/api/members/" + url.PathEscape(m.ID), Body: map[string]string{"role": x.Role}},
 		"%s is now %s.\n", m.Email, x.Role)
+	if err != nil {
+		return err
+	}
+	return x.offer(ctx, env, m, true)
 }
 
 type memberResetCmd struct {
@@ -158,6 +170,7 @@ func (x *memberResetCmd) Run(ctx context.Context, env *environment) error {
 type memberRemoveCmd struct {
 	Email string `arg:"" help:"Email address of the member."`
 	Yes   bool   `help:"Do not ask."`
+	revokeFlag
 }
 
 // Run implements the command.
@@ -171,6 +184,53 @@ func (x *memberRemoveCmd) Run(ctx context.Context, env *environment) error {
 			return err
 		}
 	}
-	return env.do(ctx, client.Request{Method: http.MethodDelete, Path: "/api/members/" + url.PathEscape(m.ID)},
+	err = env.do(ctx, client.Request{Method: http.MethodDelete, Path: "/api/members/" + url.PathEscape(m.ID)},
 		"%s has no account any more.\n", m.Email)
+	if err != nil {
+		return err
+	}
+	return x.offer(ctx, env, m, !x.Yes)
+}
+
+// revokeFlag is for commands after which a member may no longer be an admin.
+type revokeFlag struct {
+	Revoke bool `help:"Also revoke the keys and public links that the member created, without asking."`
+}
+
+// offer lists what a former admin has left behind, and revokes it if the user wants that.
+func (f revokeFlag) offer(ctx context.Context, env *environment, m *member, mayAsk bool) error {
+	var list memberList
+	if err := env.call(ctx, client.Request{Path: "/api/members"}, &list); err != nil {
+		return err
+	}
+	left := slices.DeleteFunc(list.LeftBehind, func(g api.Grant) bool { return g.Creator != m.ID })
+	for _, g := range left {
+		env.notef("%s created the %s, which still works.\n", m.Email, describeGrant(g))
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	if !f.Revoke && (!mayAsk || env.confirm("Revoke all of them? Programs that use these keys stop working.") != nil) {
+		env.notef("Nothing was revoked. Use spoor key revoke, or the page Members of the dashboard.\n")
+		return nil
+	}
+	var errs []error
+	for _, g := range left {
+		if g.Project != "" {
+			g.Path = "/p/" + g.Project + g.Path
+		}
+		errs = append(errs, env.do(ctx, client.Request{Method: http.MethodDelete, Path: g.Path}, "revoked the %s\n", describeGrant(g)))
+	}
+	return errors.Join(errs...)
+}
+
+func describeGrant(g api.Grant) string {
+	text := g.Kind + " " + printable(g.Name)
+	if id, isKey := strings.CutPrefix(g.Path, keysPath+"/"); isKey {
+		text += " (" + id + ")"
+	}
+	if g.Project != "" {
+		text += " in the project " + g.Project
+	}
+	return text
 }

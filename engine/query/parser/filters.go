@@ -93,49 +93,6 @@ func (q *Query) fittingEvery() Interval {
 	return Interval{Unit: UnitWeek}
 }
 
-// ListsPersons reports whether the result names people: it lists them or their events, or it has groups for their ids.
-func (q *Query) ListsPersons() bool {
-	if q.Kind == KindEvents || q.Kind == KindUsers {
-		return true
-	}
-	fields := make([]Field, 0, len(q.By)+1)
-	for _, by := range q.By {
-		fields = append(fields, by.Field)
-	}
-	if q.Top != nil {
-		fields = append(fields, q.Top.Field)
-	}
-	if q.Paths != nil && q.Paths.Of != nil {
-		fields = append(fields, *q.Paths.Of)
-	}
-	for _, field := range fields {
-		if field.identifiesPerson() {
-			return true
-		}
-	}
-	return false
-}
-
-// identifyingKeys are names of properties and traits that identify a person, in lower case and without punctuation.
-// Longer names can end with them, such as customer_email, except for the short ones.
-var (
-	identifyingKeys  = []string{"email", "emailaddress", "phone", "phonenumber", "userid", "customerid", "username", "fullname"}
-	identifyingWords = []string{"ip", "ipaddress", "mail"}
-)
-
-func (f *Field) identifiesPerson() bool {
-	if f.Scope == ScopeUserID || f.Scope == ScopeAnonymousID {
-		return true
-	}
-	keys := slices.Concat(f.Keys, f.Member)
-	if len(keys) == 0 {
-		return false
-	}
-	key := strings.ToLower(strings.NewReplacer("_", "", "-", "", " ", "", ".", "", "$", "").Replace(keys[len(keys)-1]))
-	endsKey := func(name string) bool { return strings.HasSuffix(key, name) }
-	return slices.ContainsFunc(identifyingKeys, endsKey) || slices.Contains(identifyingWords, key)
-}
-
 // LabelsWithoutFilters returns the names that a result gives to steps, series and goals, each with one that has no
 // conditions. Two that would become equal get numbers.
 func (q *Query) LabelsWithoutFilters() map[string]string {
@@ -199,13 +156,31 @@ func (s *EventSel) withoutFilters() EventSel {
 	return plain
 }
 
-// WithoutFilters returns the text of the query without its conditions, for those who may see the result only. Its
-// range must be absolute, as in a result.
-func (q *Query) WithoutFilters() string {
+// WithoutFilters returns the text of the query and the names of its breakdown without any conditions, for those who may see the
+// result only. Its range must be absolute, as in a result.
+func (q *Query) WithoutFilters() (text string, by []string) {
+	shown := q.unfiltered()
+	for _, field := range shown.By {
+		by = append(by, withoutBrackets(field.String()))
+	}
+	return withoutBrackets(shown.Resolved(time.Time{})), by
+}
+
+// unfiltered returns a copy without the clauses that select events or persons, also in the cohorts of its breakdown.
+func (q *Query) unfiltered() *Query {
 	shown := *q
-	shown.Where = nil
-	shown.User = ""
-	text := shown.Resolved(time.Time{})
+	shown.Where, shown.User, shown.After = nil, "", ""
+	shown.By = slices.Clone(q.By)
+	for i, by := range shown.By {
+		if by.Group != nil && by.Group.Users != nil {
+			shown.By[i].Group = &InCohort{Users: by.Group.Users.unfiltered(), Negated: by.Group.Negated}
+		}
+	}
+	return &shown
+}
+
+// withoutBrackets removes the conditions of events from a canonical text.
+func withoutBrackets(text string) string {
 	tokens := lex(text).tokens
 	var out strings.Builder
 	written := 0

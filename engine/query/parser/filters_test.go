@@ -45,7 +45,8 @@ func TestAReportChangesTheZoneAndCompares(t *testing.T) {
 func TestAQueryWithoutFiltersKeepsItsForm(t *testing.T) {
 	q, err := Parse(`trend count of a[x = "]" and y[] = 1], 100 * count of (a or b[z = 1])[w = 2] / users of any as "Rate" by products[].name where p = 3 user "u1" from 2026-05-01 to 2026-05-02`)
 	require.NoError(t, err)
-	shown, err := Parse(q.WithoutFilters())
+	text, _ := q.WithoutFilters()
+	shown, err := Parse(text)
 	require.NoError(t, err)
 	require.Equal(t, `trend count of a, 100 * count of (a or b) / users of any as "Rate" by properties.products[].name from 2026-05-01T00:00:00Z to 2026-05-02T00:00:00Z`, shown.String())
 }

@@ -10,8 +10,9 @@ import (
 // What a query depends on is read from its syntax tree, never from its text, in which a string such as "user.plan" looks like
 // a trait.
 
-// walk calls visit with a pointer to every struct in the syntax tree. It uses reflection, so that a new clause cannot be left out.
-func walk(v reflect.Value, visit func(node any)) {
+// walk calls visit with a pointer to every struct in the syntax tree, and enters it if visit returns true. It uses reflection, so
+// that a new clause cannot be left out.
+func walk(v reflect.Value, visit func(node any) bool) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		walk(v.Elem(), visit)
@@ -20,7 +21,9 @@ func walk(v reflect.Value, visit func(node any)) {
 			walk(v.Index(i), visit)
 		}
 	case reflect.Struct:
-		visit(v.Addr().Interface())
+		if !visit(v.Addr().Interface()) {
+			return
+		}
 		for i := range v.NumField() {
 			if field := v.Field(i); field.CanInterface() { // others belong to types of the standard library
 				walk(field, visit)
@@ -31,7 +34,7 @@ func walk(v reflect.Value, visit func(node any)) {
 
 // Uses calls field for every field of a query, and cohort for the name of every saved cohort, wherever they are.
 func Uses(q *Query, field func(*Field), cohort func(name string)) {
-	walk(reflect.ValueOf(q), func(node any) {
+	walk(reflect.ValueOf(q), func(node any) bool {
 		switch node := node.(type) {
 		case *Query:
 			if node.User != "" {
@@ -46,6 +49,7 @@ func Uses(q *Query, field func(*Field), cohort func(name string)) {
 				cohort(node.Name)
 			}
 		}
+		return true
 	})
 }
 
@@ -69,7 +73,7 @@ func (q *Query) Dependencies() (d Dependencies) {
 			d |= on
 		}
 	}
-	walk(reflect.ValueOf(q), func(node any) {
+	walk(reflect.ValueOf(q), func(node any) bool {
 		switch node := node.(type) {
 		case *Query:
 			add(OnNames, node.User != "" || node.Kind == KindUsers)
@@ -82,6 +86,7 @@ func (q *Query) Dependencies() (d Dependencies) {
 		case *EventSel:
 			add(OnFirstTime, node.First)
 		}
+		return true
 	})
 	return d
 }

@@ -20,11 +20,16 @@ import (
 // spec declares the keys. A document has the SHA-256 of its key as its name, and nothing that reveals the key.
 var spec = docstore.Spec[[]byte]{
 	Kind: auth.DocumentKind, Noun: "key", Limits: docstore.Limits{Documents: 2 * auth.MaxKeys, Bytes: docstore.MaxBytes},
-	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildAll, GrantsAccess: true,
-	Admit: func(r *api.Request, _ []docstore.Document, value *[]byte) (err error) {
-		if !r.IsOwner {
-			*value, err = auth.Limit(*value)
+	NoReferences: true, NoPersonalData: true, Rebuild: docstore.RebuildSecrets, GrantsAccess: true,
+	Withhold: func(_ string, value *[]byte) (*[]byte, string) {
+		public, name := auth.WithoutSecret(*value)
+		if name == "" {
+			return value, ""
 		}
+		return &public, "rejects every userId, because its identity secret is missing; run spoor key rotate " + name + ", and give the new secret to your backend"
+	},
+	Admit: func(r *api.Request, _ []docstore.Document, value *[]byte) (err error) {
+		*value, err = auth.Adopt(*value, r.Creator, r.IsOwner)
 		return err
 	},
 }
@@ -64,11 +69,23 @@ func Register(env *platform.Env, m *members.Members) {
 	if env.Store == nil {
 		return
 	}
+	env.AddGrants(a.grants)
 	env.HTTP.Add([]httpd.Route{
 		{Method: "GET", Path: "/api/keys", Name: "keys", Key: auth.Admin, HTTP: a.listKeys},
 		{Method: "POST", Path: "/api/keys", Name: "keys", Key: auth.Admin, MaxBody: httpd.SmallBody, Audit: "key.create", HTTP: a.postKey},
 		{Method: "DELETE", Path: "/api/keys/*", Name: "key", Key: auth.Admin, Audit: "key.revoke", HTTP: a.deleteKey},
 	})
+}
+
+func (a *API) grants() (grants []api.Grant) {
+	keys, _ := a.env.HTTP.Keys.List()
+	for _, k := range keys {
+		grants = append(grants, api.Grant{
+			Kind: k.Role.String() + " key", Name: k.Name, Path: "/api/keys/" + k.ID, Creator: k.Creator,
+			ManagesOwners: k.Role == auth.Admin && !k.Limited && a.env.Project == "",
+		})
+	}
+	return grants
 }
 
 // keyInfo is a key as the API shows it.
@@ -84,6 +101,11 @@ type keyInfo struct {
 	Rate        float64  `json:"rate,omitzero"`
 	AddressRate float64  `json:"address_rate,omitzero"`
 	Static      bool     `json:"static,omitzero"` // from the command line; the API cannot revoke it
+
+	Creator        string `json:"creator,omitzero"`
+	ServerSide     bool   `json:"server_side,omitzero"`
+	VerifyIdentity bool   `json:"verify_identity,omitzero"`
+	IdentitySecret string `json:"identity_secret,omitzero"` // like Key
 }
 
 func newKeyInfo(k *auth.Key) keyInfo {
@@ -97,6 +119,10 @@ func newKeyInfo(k *auth.Key) keyInfo {
 		Rate:        k.Rate,
 		AddressRate: k.AddressRate,
 		Static:      k.Static,
+
+		Creator:        k.Creator,
+		ServerSide:     k.ServerSide,
+		VerifyIdentity: k.VerifiesIdentity,
 	}
 	if !k.Made.IsZero() {
 		info.Made = k.Made.UTC().Format(time.RFC3339)
@@ -129,7 +155,10 @@ type keyRequest struct {
 	Events      []string `json:"events"`
 	Rate        float64  `json:"rate"`
 	AddressRate float64  `json:"address_rate"`
-	Rotate      string   `json:"rotate"` // the name of the existing key; excludes the other fields
+	Rotate      string   `json:"rotate"` // the name of the existing key; excludes the fields above
+
+	ServerSide     bool `json:"server_side"`
+	VerifyIdentity bool `json:"verify_identity"` // a rotation can turn it on
 }
 
 // postKey creates a key. Its text is in this response only.
@@ -147,6 +176,8 @@ func (a *API) postKey(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 		return err
 	}
 	template.Made = a.env.Now()
+	template.Creator = httpd.CallerOf(ctx).Creator()
+	template.VerifiesIdentity = template.VerifiesIdentity || request.VerifyIdentity
 	template.Limited = template.Role == auth.Admin && (template.Limited || !a.env.HTTP.IsOwner(httpd.CallerOf(ctx)))
 	key, err := auth.New(template, a.env.Random)
 	if err != nil {
@@ -181,6 +212,7 @@ func (a *API) postKey(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
 	info := newKeyInfo(&key.Key)
 	info.Key = key.Text
+	info.IdentitySecret = key.IdentitySecret
 	return httpd.RespondJSON(ctx, info)
 }
 
@@ -218,6 +250,7 @@ func (a *API) keyTemplate(request *keyRequest) (template auth.Key, maxSameName i
 		Events:      request.Events,
 		Rate:        request.Rate,
 		AddressRate: request.AddressRate,
+		ServerSide:  request.ServerSide,
 	}
 	if template.Name == "" {
 		template.Name = role.String()

@@ -1,7 +1,10 @@
 package members
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -39,6 +42,8 @@ func Register(env *platform.Env, m *Members, opts APIOptions) {
 		a.provider = NewProvider(m, *opts.Provider)
 	}
 	env.HTTP.Sessions = a
+	m.projects.Store(a, nil)
+	context.AfterFunc(env.HTTP.Context(), func() { m.projects.Delete(a) })
 	env.HTTP.Add([]httpd.Route{
 		{Method: "GET", Path: "/api/session", Name: "session", Key: auth.Open, HTTP: a.getSession},
 		{Method: "POST", Path: "/api/session", Name: "session", Key: auth.Open, MaxBody: httpd.SmallBody, Audit: "session.sign_in", HTTP: a.postSession},
@@ -78,15 +83,38 @@ func (s *Members) Names() (names []audit.Name) {
 // SignedIn implements httpd.Sessions.
 func (a *API) SignedIn(ctx *fasthttp.RequestCtx) *httpd.Member { return a.asCaller(a.signedIn(ctx)) }
 
-// BySession implements httpd.Sessions.
-func (a *API) BySession(id string) *httpd.Member { return a.asCaller(a.members.FindByID(id)) }
+// Follow implements httpd.Sessions.
+func (a *API) Follow(ctx *fasthttp.RequestCtx, was *httpd.Member) func() bool {
+	if was == nil {
+		token := bytes.Clone(ctx.Request.Header.Cookie(sessionCookie))
+		return func() bool { return a.keySessions.Key(token, a.env.Now()) != nil }
+	}
+	find := func() (*Member, *Session) { return a.members.FindByID(was.Session) }
+	if was.Session == "" {
+		email := string(ctx.Request.Header.Peek(a.env.HTTP.UserHeader))
+		find = func() (*Member, *Session) { return a.members.Named(email, a.UserRole), &Session{} }
+	}
+	var checked uint64 // the documents are read again only after a change
+	var ends time.Time // zero behind a proxy
+	return func() bool {
+		if changed := a.members.Changed(); changed != checked {
+			m, session := find()
+			now := a.asCaller(m, session)
+			if now == nil || now.ID != was.ID || now.Role != was.Role || now.RoleVersion != was.RoleVersion {
+				return false
+			}
+			checked, ends = changed, session.Ends
+		}
+		return ends.IsZero() || ends.After(a.env.Now())
+	}
+}
 
 func (a *API) asCaller(m *Member, session *Session) *httpd.Member {
 	if m == nil {
 		return nil
 	}
 	role := a.members.RoleOf(m)
-	who := &httpd.Member{ID: m.ID, Name: m.Display(), Session: session.ID, Role: role.Name, Level: role.Level, IsOwner: m.Role == Owner}
+	who := &httpd.Member{ID: m.ID, Name: m.Display(), Session: session.ID, Role: role.Name, Level: role.Level, IsOwner: m.Role == Owner, RoleVersion: role.Index}
 	if role.IsCustom {
 		who.Restriction = &api.Restriction{Role: role.Name, MinPersons: role.MinPersons, Hides: role.Hides}
 	}
@@ -339,7 +367,7 @@ func (a *API) postInvitation(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 
 // setSessionCookie sets the cookie for maxAge seconds; a negative maxAge removes it.
 func (a *API) setSessionCookie(ctx *fasthttp.RequestCtx, token string, maxAge int) {
-	c := newCookie(sessionCookie, token, fasthttp.CookieSameSiteStrictMode, maxAge)
+	c := newCookie(ctx, sessionCookie, token, fasthttp.CookieSameSiteStrictMode, maxAge)
 	if maxAge < 0 {
 		c.SetExpire(fasthttp.CookieExpireDelete)
 	}
@@ -349,11 +377,11 @@ func (a *API) setSessionCookie(ctx *fasthttp.RequestCtx, token string, maxAge in
 }
 
 // newCookie returns a cookie for the whole server that scripts cannot read.
-func newCookie(name, value string, sites fasthttp.CookieSameSite, maxAge int) *fasthttp.Cookie {
+func newCookie(ctx *fasthttp.RequestCtx, name, value string, sites fasthttp.CookieSameSite, maxAge int) *fasthttp.Cookie {
 	c := &fasthttp.Cookie{}
 	c.SetKey(name)
 	c.SetValue(value)
-	c.SetPath("/")
+	c.SetPath(httpd.Prefix(ctx) + "/")
 	c.SetHTTPOnly(true)
 	c.SetSameSite(sites)
 	c.SetMaxAge(maxAge)
@@ -366,5 +394,12 @@ func (a *API) deleteMember(c *api.Request) (any, error) {
 	if err != nil || m == nil {
 		return result, err
 	}
-	return result, a.OnRemoval(c.Context, m.Email)
+	isGone := a.members.ByID(m.ID) == nil // and not only out of this project
+	for _, project := range a.members.running() {
+		if isGone || project == a {
+			err = errors.Join(err, project.OnRemoval(c.Context, m.Email))
+		}
+	}
+	left := slices.DeleteFunc(a.members.leftBehind(), func(g leftGrant) bool { return g.Creator != m.ID })
+	return map[string]any{"deleted": true, "left_behind": left}, err
 }

@@ -27,6 +27,9 @@ type Invitation struct {
 	By      string    `json:"by,omitzero"` // name of who invited
 	Ends    time.Time `json:"ends"`
 
+	// Creator and Key are who made the link, see api.Request. It works only as long as they could make it again.
+	Creator string `json:"creator,omitzero"`
+	Key     string `json:"key,omitzero"`
 	// Unconfirmed is set if an admin of only this project invited the person, see Member.MadeIn.
 	Unconfirmed bool `json:"unconfirmed,omitzero"`
 
@@ -49,7 +52,7 @@ type invitationView struct {
 func (s *Members) openInvitations() []invitationView {
 	views := []invitationView{}
 	for _, d := range s.invitations.Entries() {
-		if i := d.Value; (i.Member == "" || i.GivesRole) && i.Project == s.project && i.Ends.After(s.opts.Now()) {
+		if i := d.Value; (i.Member == "" || i.GivesRole) && i.Project == s.project && s.isOpen(i) {
 			views = append(views, invitationView{shortID(d.Name), i.Email, i.Role, i.By, i.Ends})
 		}
 	}
@@ -136,6 +139,7 @@ func (s *Members) Reset(c *api.Request) (any, error) {
 }
 
 func (s *Members) invite(c *api.Request, i Invitation) (any, error) {
+	i.Creator, i.Key = c.Creator, c.KeyID
 	token, err := s.putInvitation(c.Context, i)
 	if err != nil {
 		return nil, err
@@ -178,7 +182,7 @@ func (s *Members) Revoke(c *api.Request) (any, error) {
 
 // Invitation returns the invitation of a token.
 func (s *Members) Invitation(token string) (*Invitation, error) {
-	if i := s.invitations.Find(auth.Hash(token)); i != nil && i.Ends.After(s.opts.Now()) {
+	if i := s.invitations.Find(auth.Hash(token)); i != nil && s.isOpen(i) {
 		return i, nil
 	}
 	return nil, api.Fail(http.StatusNotFound, "no_invitation", "this link has expired or was used; ask for a new one")
@@ -187,7 +191,7 @@ func (s *Members) Invitation(token string) (*Invitation, error) {
 // invitationFor returns the open invitation of an email address, and the name of its document.
 func (s *Members) invitationFor(email string) (i *Invitation, name string) {
 	for _, d := range s.invitations.Entries() {
-		if i := d.Value; i.Member == "" && i.Email == email && i.Ends.After(s.opts.Now()) {
+		if i := d.Value; i.Member == "" && i.Email == email && s.isOpen(i) {
 			return i, d.Name
 		}
 	}

@@ -137,6 +137,7 @@ type accounts struct {
 	attempts   attempts
 	ceremonies ceremonies
 	index      atomic.Pointer[index] // nil until somebody is looked up
+	projects   sync.Map              // its keys are the *API of the projects that run
 }
 
 // index finds members by address. Behind a proxy that names them, every request does that.
@@ -206,6 +207,12 @@ func (s *Members) ByEmail(entered string) *Member {
 
 func (s *Members) byEmail(email string) *Member { return s.ByID(s.indexed().ids[email]) }
 
+// IsBlocked reports whether an address is that of a member who is blocked, or has lost all roles.
+func (s *Members) IsBlocked(email string) bool {
+	m := s.ByEmail(email)
+	return m != nil && (m.Disabled || !m.hasRole())
+}
+
 // indexed returns the index of all members as of now.
 func (s *Members) indexed() *index {
 	changed := s.documents.Index() // before the list, so that no change is missed
@@ -220,6 +227,9 @@ func (s *Members) indexed() *index {
 	s.index.Store(current)
 	return current
 }
+
+// proxyPrefix begins the ID of a person without an account whom a proxy has named.
+const proxyPrefix = "proxy:"
 
 // Named returns the member with an email address that a trusted proxy has checked. Without an account, the person has a
 // role in the default project, or nil is returned if that is "".
@@ -237,7 +247,7 @@ func (s *Members) Named(email, role string) *Member {
 	if role == "" {
 		return nil
 	}
-	return &Member{ID: "proxy:" + email, Email: email, Role: role}
+	return &Member{ID: proxyPrefix + email, Email: email, Role: role}
 }
 
 func (s *Members) find(matches func(*Member) bool) *Member {
@@ -250,8 +260,11 @@ func (s *Members) find(matches func(*Member) bool) *Member {
 
 // put stores an account, unless it has changed since it was read: a change whose outcome was unknown can be stored late.
 func (s *Members) put(ctx context.Context, m *Member) error {
-	_, err := s.members.PutIf(ctx, m.ID, m.version, m)
-	return err
+	was := s.ByID(m.ID)
+	if _, err := s.members.PutIf(ctx, m.ID, m.version, m); err != nil {
+		return err
+	}
+	return s.cancelInvitations(ctx, was, m)
 }
 
 // view is a member as the API shows it.
@@ -296,7 +309,8 @@ func (s *Members) List(*api.Request) (any, error) {
 		Members     []view           `json:"members"`
 		Invitations []invitationView `json:"invitations"`
 		Roles       []*Role          `json:"roles"` // custom ones
-	}{views, s.openInvitations(), s.roles.All()}, nil
+		LeftBehind  []leftGrant      `json:"left_behind"`
+	}{views, s.openInvitations(), s.roles.All(), s.leftBehind()}, nil
 }
 
 // Put changes name, role and state of a member.
@@ -383,7 +397,7 @@ func (s *Members) Delete(c *api.Request) (any, error) {
 	if _, err := s.members.Remove(c); err != nil {
 		return nil, err
 	}
-	if err := s.endSessions(c.Context, m.ID, ""); err != nil {
+	if err := errors.Join(s.cancelInvitations(c.Context, m, nil), s.endSessions(c.Context, m.ID, "")); err != nil {
 		return nil, err
 	}
 	return api.Deleted, nil

@@ -112,7 +112,7 @@ func sendHome(ctx *fasthttp.RequestCtx, problem string) {
 }
 
 func (a *API) setAttemptCookie(ctx *fasthttp.RequestCtx, value string, maxAge int) {
-	c := newCookie(attemptCookie, value, fasthttp.CookieSameSiteLaxMode, maxAge)
+	c := newCookie(ctx, attemptCookie, value, fasthttp.CookieSameSiteLaxMode, maxAge)
 	c.SetSecure(strings.HasPrefix(a.env.HTTP.OwnURL(ctx), "https:"))
 	ctx.Response.Header.SetCookie(c)
 }

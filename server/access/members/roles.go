@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"spoor/engine/query/parser"
 	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
@@ -111,10 +112,12 @@ func (s *Members) DeleteRole(c *api.Request) (any, error) {
 }
 
 // Hides reports whether a custom role must not see a field of a query, given by its path. An object is hidden if one
-// of its members is.
+// of its members is, and so are the known copies of a hidden value. IDs of persons are always hidden.
 func (r *Role) Hides(path string) bool {
-	return slices.ContainsFunc(r.Hidden, func(hidden string) bool {
-		return path == hidden || strings.HasPrefix(path, hidden+".") || strings.HasPrefix(hidden, path+".")
+	overlap := func(a, b string) bool { return a == b || strings.HasPrefix(a, b+".") || strings.HasPrefix(b, a+".") }
+	canonical := parser.CanonicalPath(path)
+	return parser.IsPersonID(path) || slices.ContainsFunc(r.Hidden, func(hidden string) bool {
+		return overlap(path, hidden) || overlap(canonical, parser.CanonicalPath(hidden))
 	})
 }
 

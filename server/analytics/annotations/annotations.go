@@ -34,6 +34,8 @@ type Annotation struct {
 	Index uint64    `json:"index,omitzero"` // log index of its last change; not in the document
 	At    time.Time `json:"at"`
 	Text  string    `json:"text"`
+	// Internal: somebody without the right to publish wrote the text, so public links do not show it.
+	Internal bool `json:"internal,omitzero"`
 }
 
 // API handles requests.
@@ -104,7 +106,7 @@ func (a *API) Put(c *api.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	annotation := &Annotation{At: at.UTC().Truncate(time.Second), Text: request.Text}
+	annotation := &Annotation{At: at.UTC().Truncate(time.Second), Text: request.Text, Internal: !c.IsAdmin}
 	return annotation, a.annotations.Replace(c, annotation)
 }
 

@@ -43,6 +43,13 @@ var Boards = docstore.Spec[Board]{
 		return refs
 	},
 	Serves: docstore.Always[Board], NoPersonalData: true, Rebuild: docstore.RebuildAll,
+	IsPublic: func(b *Board) bool { return b.Public != nil },
+	Admit: func(r *api.Request, _ []docstore.Document, b *Board) error {
+		if b.Public != nil {
+			b.Public.Creator = cmp.Or(r.Creator, b.Public.Creator)
+		}
+		return nil
+	},
 	Stamp: func(b *Board, name string, version uint64) { b.Name, b.Index = name, version },
 }
 
@@ -94,6 +101,7 @@ func Register(env *platform.Env, runner *queries.Runner, notes *annotations.API)
 	}
 	_ = a.resetShared(0) // it never fails
 	env.OnErasure(a.resetShared)
+	env.AddGrants(a.grants)
 	env.HTTP.Add([]httpd.Route{
 		{Method: "GET", Path: "/api/boards", Name: "boards", Key: auth.Read, Restricted: true, JSON: a.List},
 		{Method: "GET", Path: "/api/boards/*/link", Name: "board_link", Key: auth.Admin, JSON: a.GetLink},
@@ -115,7 +123,7 @@ func Register(env *platform.Env, runner *queries.Runner, notes *annotations.API)
 func (b *Board) withoutSecrets() *Board {
 	if b.Public != nil {
 		shown := *b.Public
-		shown.Hash = ""
+		shown.Hash, shown.Creator = "", ""
 		b.Public = &shown
 	}
 	return b

@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 	"encoding/base64"
 	"net/http"
+	"net/url"
 
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
@@ -28,6 +29,8 @@ const secretBytes = 24
 type Public struct {
 	// Hash is the hexadecimal SHA-256 of the secret in the link.
 	Hash string `json:"hash,omitzero"`
+	// Creator is who made the secret, see api.Request.
+	Creator string `json:"creator,omitzero"`
 	// Embed allows other websites to show the board in a frame.
 	Embed bool `json:"embed,omitzero"`
 	// Periods lets visitors choose another time range from a list.
@@ -67,7 +70,7 @@ func (a *API) GetLink(c *api.Request) (any, error) {
 
 func (a *API) linkOf(b *Board) *Link {
 	link := &Link{Public: *b.Public, Index: b.Index}
-	link.Hash = ""
+	link.Hash, link.Creator = "", ""
 	if secret := string(a.links.Value(b.Name)); auth.Hash(secret) == b.Public.Hash {
 		link.Secret = secret
 	}
@@ -92,8 +95,9 @@ func (a *API) PutLink(c *api.Request) (any, error) {
 		}
 		public := Public{Embed: options.Embed, Periods: options.Periods, Annotations: options.Annotations}
 		if b.Public != nil && !options.Renew {
-			public.Hash = b.Public.Hash
+			public.Hash, public.Creator = b.Public.Hash, b.Public.Creator
 		} else {
+			public.Creator = c.Creator
 			public.Hash, err = a.newSecret(c)
 		}
 		b.Public = &public
@@ -125,6 +129,16 @@ func (a *API) DeleteLink(c *api.Request) (any, error) {
 		return nil, err
 	}
 	return api.Deleted, a.links.Delete(c.Context, c.Name)
+}
+
+func (a *API) grants() (grants []api.Grant) {
+	for _, b := range a.boards.All() {
+		if b.Public != nil {
+			path := "/api/boards/" + url.PathEscape(b.Name) + "/link"
+			grants = append(grants, api.Grant{Kind: "public link", Name: b.Title, Path: path, Creator: b.Public.Creator})
+		}
+	}
+	return grants
 }
 
 // Find returns the board with a public link; nil if there is none.

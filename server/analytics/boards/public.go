@@ -2,10 +2,13 @@ package boards
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -13,6 +16,7 @@ import (
 
 	"spoor/engine/query/parser"
 	"spoor/server/core/api"
+	"spoor/server/ingestion/governance/redact"
 )
 
 // PublicPeriods are the time ranges that visitors can choose from, if the link allows it.
@@ -109,7 +113,12 @@ func PublicResult(result []byte) (public []byte, from, to time.Time, err error) 
 		return nil, from, to, err
 	}
 	first, end := q.Times(time.Time{}) // the range is absolute
-	text = q.WithoutFilters()
+	text, by := q.WithoutFilters()
+	if members["by"] != nil {
+		if members["by"], err = json.Marshal(by); err != nil {
+			return nil, from, to, err
+		}
+	}
 	if members["query"], err = json.Marshal(text); err != nil {
 		return nil, from, to, err
 	}
@@ -127,19 +136,35 @@ func PublicResult(result []byte) (public []byte, from, to time.Time, err error) 
 	if public, err = json.Marshal(members, json.Deterministic(true)); err != nil {
 		return nil, from, to, err
 	}
-	if labels := q.LabelsWithoutFilters(); len(labels) > 0 {
-		public, err = relabeled(public, labels)
-	}
+	public, err = relabeled(public, q.LabelsWithoutFilters())
 	return public, time.UnixMicro(first), time.UnixMicro(end), err
 }
 
+// masks numbers the personal data in a result, so that groups keep different names. The name of a field does not always say what
+// is in it: a page URL or a search term can have an email address.
+type masks map[string]int
+
+// apply replaces email addresses, phone numbers, card numbers, IBANs and tokens, as in [email 1].
+func (m masks) apply(text string) string {
+	var out strings.Builder
+	end := 0
+	for _, match := range redact.Scan(nil, []byte(text)) {
+		found := text[match.From:match.To]
+		m[found] = cmp.Or(m[found], len(m)+1)
+		fmt.Fprintf(&out, "%s[%s %d]", text[end:match.From], match.Class, m[found])
+		end = match.To
+	}
+	return out.String() + text[end:]
+}
+
 // relabeled replaces the names of steps, series and goals, which are the members "event" and "goal" at any depth. One
-// that is not in labels becomes "".
+// that is not in labels becomes "". It also masks all strings.
 func relabeled(result []byte, labels map[string]string) ([]byte, error) {
 	var out bytes.Buffer
 	from := jsontext.NewDecoder(bytes.NewReader(result))
 	to := jsontext.NewEncoder(&out)
 	isLabel := false
+	masks := masks{}
 	for {
 		token, err := from.ReadToken()
 		if errors.Is(err, io.EOF) {
@@ -150,6 +175,9 @@ func relabeled(result []byte, labels map[string]string) ([]byte, error) {
 		}
 		if isLabel && token.Kind() == '"' {
 			token = jsontext.String(labels[token.String()])
+		}
+		if token.Kind() == '"' {
+			token = jsontext.String(masks.apply(token.String()))
 		}
 		parent, length := from.StackIndex(from.StackDepth())
 		isName := parent == '{' && length%2 == 1

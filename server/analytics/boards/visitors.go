@@ -2,6 +2,7 @@ package boards
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -159,7 +160,7 @@ func (a *API) runShared(text string, withAnnotations bool) ([]byte, error) {
 		Annotations []annotations.Annotation `json:"annotations"`
 	}{Result: public, Annotations: []annotations.Annotation{}}
 	if withAnnotations {
-		response.Annotations = a.annotations.Between(from, to)
+		response.Annotations = slices.DeleteFunc(a.annotations.Between(from, to), func(note annotations.Annotation) bool { return note.Internal })
 	}
 	return json.Marshal(response, jsontext.AllowInvalidUTF8(true))
 }

@@ -121,6 +121,21 @@ func (f *Flags) checkExperiments(flag *Flag) error {
 	return nil
 }
 
+// checkServerOnly returns an error if a public flag would reveal a server-side one by requiring it.
+func (f *Flags) checkServerOnly(flag *Flag) error {
+	for _, other := range f.flags.All() {
+		public, private := flag, other
+		if flag.ServerOnly {
+			public, private = other, flag
+		}
+		requires := slices.ContainsFunc(public.Requires, func(r Requirement) bool { return r.Flag == private.Name })
+		if requires && private.ServerOnly && !public.ServerOnly {
+			return invalid("flag %q requires %q and would reveal its value; make %[1]q server-side only first", public.Name, private.Name)
+		}
+	}
+	return nil
+}
+
 func (f *Flag) experiments() (names []string) {
 	for i := range f.Rules {
 		if f.Rules[i].IsExperiment() {
@@ -135,6 +150,9 @@ func (f *Flags) save(c *api.Request, change func(current *Flag) (*Flag, error)) 
 	flag, err := f.flags.Save(c, func(current *Flag) (*Flag, error) {
 		flag, err := change(current)
 		if err != nil {
+			return nil, err
+		}
+		if err := f.checkServerOnly(flag); err != nil {
 			return nil, err
 		}
 		now := c.Now.UTC().Format(time.RFC3339)

@@ -32,7 +32,14 @@ const (
 
 // GroupsAttribute has the properties of a person's groups by their type. Conditions read them as company.plan, while the
 // attribute company remains the ID of the group.
+// Its value is a Groups, which JSON from a client never is.
 const GroupsAttribute = "spoorGroups"
+
+// Groups are the properties of groups by their type.
+type Groups map[string]any
+
+// internalAttributes are removed from what a client sends.
+var internalAttributes = []string{cohortsAttribute, rulesAttribute, personAttribute, GroupsAttribute}
 
 // readCondition compiles a condition of the query language. Fields are attributes that the app sends, or traits:
 // `plan` and `user.plan` mean the same.

@@ -56,6 +56,10 @@ type Subject struct {
 	// MayKeep is false if nothing may be stored about the person. Then experiments depend on the ID only.
 	MayKeep bool
 	Source  string // stored with the events about experiments
+	// IsPublic: anybody may have asked, so server-side flags do not exist.
+	IsPublic bool
+	// IsVerified: the caller has proved UserID, if there is one, and nothing else. Only that user's traits and cohorts count.
+	IsVerified bool
 }
 
 func (s *Subject) isNobody() bool { return s.UserID == "" && s.AnonymousID == "" }
@@ -161,9 +165,12 @@ func (f *Flags) Evaluate(ctx context.Context, who *Subject, isUse bool, names ..
 	}
 	if names == nil {
 		names = r.names
+		if who.IsPublic {
+			names = r.public
+		}
 	}
 	for _, name := range names {
-		if r.flags[name] == nil {
+		if !r.has(name, who) {
 			return nil, fmt.Errorf("%w %q", ErrNotFound, name)
 		}
 	}
@@ -185,13 +192,19 @@ func (f *Flags) Evaluate(ctx context.Context, who *Subject, isUse bool, names ..
 	return e.results[:len(names)], nil
 }
 
-// Existing returns the names that flags have.
-func (f *Flags) Existing(names []string) ([]string, error) {
+// has reports whether a flag exists for whoever asks.
+func (r *rules) has(name string, who *Subject) bool {
+	c := r.flags[name]
+	return c != nil && !(c.ServerOnly && who.IsPublic)
+}
+
+// Existing returns the names that flags have, for whoever asks.
+func (f *Flags) Existing(who *Subject, names []string) ([]string, error) {
 	r, err := f.rules()
 	if err != nil {
 		return nil, err
 	}
-	isUnknown := func(name string) bool { return r.flags[name] == nil }
+	isUnknown := func(name string) bool { return !r.has(name, who) }
 	return slices.DeleteFunc(slices.Clone(names), isUnknown), nil
 }
 
@@ -332,7 +345,10 @@ func (e *evaluation) attributes(ctx context.Context) map[string]any {
 	if attributes == nil {
 		attributes = map[string]any{}
 	}
-	delete(attributes, cohortsAttribute)
+	maps.DeleteFunc(attributes, func(name string, _ any) bool { return slices.Contains(internalAttributes, name) })
+	if groups, ok := who.Attributes[GroupsAttribute].(Groups); ok {
+		attributes[GroupsAttribute] = map[string]any(groups)
+	}
 	e.id = cmp.Or(who.AnonymousID, who.UserID)
 	e.has, e.splits = map[string]string{}, map[string]string{}
 	if !who.isNobody() {
@@ -341,6 +357,7 @@ func (e *evaluation) attributes(ctx context.Context) map[string]any {
 		if isKnown {
 			e.id = known.FirstID
 		}
+		mayRead := !who.IsVerified || e.isOwn(known)
 		for i := range known.Traits {
 			trait := &known.Traits[i]
 			name, isAssignment := experiments[trait.Path]
@@ -349,11 +366,11 @@ func (e *evaluation) attributes(ctx context.Context) map[string]any {
 				e.splits[experiment] = string(trait.Text)
 			case isAssignment:
 				e.has[experiment] = string(trait.Text)
-			default:
+			case mayRead:
 				nested(attributes, trait.Path, scan.ValueOf(trait))
 			}
 		}
-		if isKnown {
+		if isKnown && mayRead {
 			attributes[cohortsAttribute] = e.cohortsOf(ctx, known.Number)
 		}
 	}
@@ -365,6 +382,16 @@ func (e *evaluation) attributes(ctx context.Context) map[string]any {
 		}
 	}
 	return attributes
+}
+
+// isOwn reports whether a person is the user of the subject, or a device that is about to become theirs. A user with too many
+// devices stands for whoever has the device, so naming a userId is not enough.
+func (e *evaluation) isOwn(found Person) bool {
+	if e.who.UserID == "" {
+		return false
+	}
+	own, isKnown := e.f.persons.FindPerson(e.who.UserID, "", nil)
+	return !isKnown || own.Number == found.Number
 }
 
 // withRequired appends the flags that others require.

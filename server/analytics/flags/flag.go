@@ -82,6 +82,8 @@ type Flag struct {
 	Description string `json:"description,omitzero"`
 	// Disabled flags have the variant Default for everybody.
 	Disabled bool `json:"disabled,omitzero"`
+	// ServerOnly flags do not exist for public write keys, with which anybody could learn who meets their conditions.
+	ServerOnly bool `json:"serverOnly,omitzero"`
 	// Variants are the values that the flag can have. Without them, it is on (true) or off (false).
 	Variants []Variant `json:"variants,omitempty"`
 	// Default is the variant of those to whom no rule applies, by default the last one.

@@ -1,6 +1,7 @@
 package flags
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/go-json-experiment/json"
@@ -10,6 +11,7 @@ import (
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
 	"spoor/server/core/httpd"
+	"spoor/server/ingestion/intake"
 )
 
 // GrowthBook's SDKs have the address of a server and a client key, which they append to each path. With remote evaluation, the
@@ -46,11 +48,13 @@ func (a *API) postGrowthBookEval(ctx *fasthttp.RequestCtx, to httpd.Target) erro
 	if err := api.ReadJSON(b.Data, &request); err != nil {
 		return err
 	}
-	who, err := a.Subject(idOf(request.Attributes["id"]), request.Attributes)
+	who, err := a.Subject(ctx, idOf(request.Attributes["id"]), request.Attributes)
+	if errors.Is(err, intake.ErrUnverified) {
+		return err
+	}
 	if err != nil {
 		return api.Fail(fasthttp.StatusBadRequest, "bad_person_id", "attributes: %s", err)
 	}
-	who.Source = httpd.CallerOf(ctx).Source()
 	results, isAnswered, err := a.evaluateFlags(ctx, b.Data, who, false)
 	if isAnswered || err != nil {
 		return err

@@ -81,7 +81,13 @@ func (a *API) EvaluateAndKeep(who *Subject, isUse bool, names ...string) ([]Resu
 	who.MayKeep = a.mayKeep(who)
 	wait, cancel := a.env.HTTP.CommitContext()
 	defer cancel()
-	return a.Evaluate(wait, who, isUse, names...)
+	results, err := a.Evaluate(wait, who, isUse, names...)
+	for i := range results {
+		if r := &results[i]; who.IsPublic && r.Reason == Split && r.Experiment == "" {
+			r.Reason = Targeting // as for those who do not meet the condition of the rollout
+		}
+	}
+	return results, err
 }
 
 // evaluateFlags evaluates flags for whoever an app names, by default all. If that stores something, and another node leads,
@@ -212,18 +218,22 @@ func (a *API) readFlagContext(ctx *fasthttp.RequestCtx, to httpd.Target) (who *S
 	if request.Context["targetingKey"] != nil && !isText {
 		return nil, nil, refuseEvaluation(ctx, fasthttp.StatusBadRequest, ofrepFailure{to.Value, "INVALID_CONTEXT", "targetingKey must be a string"})
 	}
-	who, err = a.Subject(key, request.Context)
+	who, err = a.Subject(ctx, key, request.Context)
 	if err != nil {
 		return nil, nil, refuseEvaluation(ctx, fasthttp.StatusBadRequest, ofrepFailure{to.Value, "INVALID_CONTEXT", err.Error()})
 	}
-	who.Source = httpd.CallerOf(ctx).Source()
 	return who, slices.Clone(b.Data), nil
 }
 
-// Subject returns who an app means.
-func (a *API) Subject(key string, attributes map[string]any) (*Subject, error) {
-	who := &Subject{Attributes: attributes}
-	who.UserID, who.AnonymousID = a.Identify(key, attributes)
+// Subject returns who the app that has sent a request means by a targeting key and attributes, which it may change.
+func (a *API) Subject(ctx *fasthttp.RequestCtx, key string, attributes map[string]any) (*Subject, error) {
+	caller := httpd.CallerOf(ctx)
+	who := &Subject{Attributes: attributes, Source: caller.Source(), IsPublic: caller.AppendsOnly() && !caller.Key.ServerSide}
+	if verify := a.intake.Verifier(ctx); verify == nil {
+		who.UserID, who.AnonymousID = a.Identify(key, attributes)
+	} else if !who.verify(key, verify) {
+		return nil, intake.ErrUnverified
+	}
 	for _, id := range []string{who.UserID, who.AnonymousID} {
 		if id == "" {
 			continue
@@ -297,10 +307,7 @@ const flagStreamPath = "/api/live/flags"
 
 // flagStreamPath returns the path at which a client hears of changes.
 func (a *API) flagStreamPath(ctx *fasthttp.RequestCtx) string {
-	path := flagStreamPath
-	if a.env.Project != "" {
-		path = "/p/" + url.PathEscape(a.env.Project) + path
-	}
+	path := httpd.BasePath(ctx) + flagStreamPath
 	for _, candidate := range httpd.WriteKeyCandidates(ctx) {
 		if len(candidate) > 0 {
 			return path + "?writeKey=" + url.QueryEscape(string(candidate))

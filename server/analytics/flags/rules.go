@@ -19,10 +19,11 @@ import (
 
 // rules are all flags at one moment, ready for evaluation. They are never changed.
 type rules struct {
-	index uint64 // log entry of the last change of a flag
-	until time.Time
-	flags map[string]*compiled
-	names []string // sorted
+	index  uint64 // log entry of the last change of a flag
+	until  time.Time
+	flags  map[string]*compiled
+	names  []string // sorted
+	public []string // those that are not server-side only
 
 	client *growthbook.Client
 	// attributes are the paths of attributes that conditions read: traits, if the app does not send them.
@@ -112,6 +113,7 @@ func compile(documents []docstore.Document, now time.Time, log *slog.Logger) (*r
 		r.flags[f.Name] = c
 	}
 	r.names = slices.Sorted(maps.Keys(r.flags))
+	r.public = slices.DeleteFunc(slices.Clone(r.names), func(name string) bool { return r.flags[name].ServerOnly })
 	r.require(features)
 
 	all, err := json.Marshal(features)

@@ -1,10 +1,14 @@
 package flags
 
 import (
+	"cmp"
 	"math"
 	"strconv"
 
 	"github.com/google/uuid"
+
+	"spoor/engine/event"
+	"spoor/server/core/auth"
 )
 
 // Identify returns who an app means by a targeting key, which is a userId or an anonymousId. The attributes userId and anonymousId
@@ -29,6 +33,31 @@ func (f *Flags) Identify(key string, attributes map[string]any) (userID, anonymo
 		return key, ""
 	}
 	return "", key
+}
+
+// verify is Identify for a key that verifies identities. It sets the IDs, and reports false for a userId without a valid signature.
+// A targeting key without any is an anonymousId, whatever is stored: the response must not tell whether a user exists.
+func (s *Subject) verify(key string, verify event.Verifier) bool {
+	s.IsVerified = true
+	signed := idOf(s.Attributes["userId"])
+	if _, _, isSigned := auth.SplitSigned([]byte(key)); isSigned {
+		signed, key = cmp.Or(signed, key), ""
+	}
+	s.AnonymousID = cmp.Or(idOf(s.Attributes["anonymousId"]), key)
+	if signed == "" {
+		return true
+	}
+	userID, ok := verify([]byte(signed))
+	s.UserID = string(userID)
+	if s.AnonymousID == signed {
+		s.AnonymousID = ""
+	}
+	for name, value := range s.Attributes { // such as distinct_id
+		if value == any(signed) {
+			s.Attributes[name] = s.UserID
+		}
+	}
+	return ok
 }
 
 // idOf returns an attribute as an ID. Apps send the keys of their databases as numbers. One that is too long for a float64

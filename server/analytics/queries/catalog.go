@@ -45,7 +45,7 @@ func (a *API) getCatalog(ctx *fasthttp.RequestCtx, _ httpd.Target) error {
 	if role := httpd.CallerOf(ctx).Restriction(); role != nil {
 		c.Fields = slices.DeleteFunc(c.Fields, func(f CatalogField) bool {
 			path, err := FieldPath(f.Field)
-			return err != nil || role.Hides(path)
+			return err != nil || role.Hides(path) || parser.IsPersonID(f.Field)
 		})
 		if role.MinPersons > 0 {
 			c.onlyNames()

@@ -46,7 +46,7 @@ func fieldsOf(saved *docstore.Collection[Saved], q *parser.Query) (paths []strin
 	seen := map[string]bool{} // cohorts
 	var visit func(q *parser.Query)
 	visit = func(q *parser.Query) {
-		parser.Uses(q, func(f *parser.Field) { paths = append(paths, f.Path) }, func(name string) {
+		parser.Uses(q, func(f *parser.Field) { paths = append(paths, f.Path, f.FullPath()) }, func(name string) {
 			if seen[name] {
 				return
 			}
@@ -72,10 +72,6 @@ func FieldPath(field string) (string, error) {
 	return paths[0], nil
 }
 
-func isPersonID(path string) bool {
-	return path == parser.ScopeUserID.String() || path == parser.ScopeAnonymousID.String()
-}
-
 // CheckVisible refuses a query that a custom role may not run; role is nil for all other callers. Who may not run a query may not
 // read it either, because it can have values of hidden properties.
 func CheckVisible(documents *docstore.Store, role *api.Restriction, text string) error {
@@ -96,7 +92,7 @@ func checkVisible(saved *docstore.Collection[Saved], role *api.Restriction, q *p
 		return api.Fail(http.StatusForbidden, "hidden", "your role, %s, sees numbers, but no single people or events", api.Quoted(role.Role))
 	}
 	for _, path := range fieldsOf(saved, q) {
-		if isPersonID(path) || role.Hides(path) {
+		if role.Hides(path) {
 			return api.Fail(http.StatusForbidden, "hidden", "your role, %s, does not see %s", api.Quoted(role.Role), api.Quoted(parser.FieldName(path)))
 		}
 	}

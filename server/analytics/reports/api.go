@@ -13,9 +13,9 @@ import (
 )
 
 // Register adds the feature to a server.
-func Register(env *platform.Env, runner *queries.Runner, sender *notify.Sender) *Reports {
+func Register(env *platform.Env, runner *queries.Runner, sender *notify.Sender, isBlocked func(email string) bool) *Reports {
 	r := New(env.Documents, Options{
-		Sender: sender, Dashboard: env.DashboardURL, Log: env.Log, Now: env.Now, Random: env.Random,
+		Sender: sender, Dashboard: env.DashboardURL, Log: env.Log, Now: env.Now, Random: env.Random, IsBlocked: isBlocked,
 		Query: func(ctx context.Context, text string) ([]byte, error) {
 			result, err := runner.RunInTurn(ctx, env.HTTP, "reports", text)
 			if err != nil {

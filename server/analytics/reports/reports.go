@@ -98,6 +98,8 @@ type Options struct {
 	// Dashboard is the URL of the dashboard, for links. Without it, nobody can unsubscribe with a link.
 	Dashboard string
 	Random    io.Reader // for the secret in these links
+	// IsBlocked reports whether an address is that of a member who must get nothing. Optional.
+	IsBlocked func(email string) bool
 }
 
 // Reports handles requests, and sends the reports while this node leads.

@@ -129,6 +129,14 @@ func TestAReportIsSentOnceAlsoByOtherLeaders(t *testing.T) {
 	require.Equal(t, "2027-01-13T09:00:00Z", status.Sent.Format(time.RFC3339))
 }
 
+func TestABlockedMemberIsNoRecipient(t *testing.T) {
+	r := newWorld(t).leader()
+	r.IsBlocked = func(email string) bool { return email == "anna@shop.example" }
+	list := r.recipients(&Report{Emails: []string{"anna@shop.example", "olga@shop.example"}})
+	require.Len(t, list, 1)
+	require.Equal(t, "olga@shop.example", list[0].Email)
+}
+
 func mustFind(t *testing.T, w *world) *Report {
 	t.Helper()
 	report, err := docstore.Open(w.documents, &spec).Get("weekly")

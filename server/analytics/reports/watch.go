@@ -91,7 +91,7 @@ func (r *Reports) recipients(report *Report) []delivery {
 	var list []delivery
 	add := func(email string) {
 		known := func(d delivery) bool { return strings.EqualFold(d.Email, email) }
-		if !slices.ContainsFunc(list, known) {
+		if !slices.ContainsFunc(list, known) && !r.isBlocked(email) {
 			list = append(list, delivery{ID: uuid.NewString(), Email: email})
 		}
 	}
@@ -109,6 +109,8 @@ func (r *Reports) recipients(report *Report) []delivery {
 	}
 	return list
 }
+
+func (r *Reports) isBlocked(email string) bool { return r.IsBlocked != nil && r.IsBlocked(email) }
 
 // deliver sends a report to all who have not got it.
 func (r *Reports) deliver(ctx context.Context, report *Report) (err error) {
@@ -208,6 +210,7 @@ func (r *Reports) deliverTo(ctx context.Context, report *Report, shown *content,
 	if err := r.updateState(ctx, report.Name, func(s *state) { isWanted = s.setBegun(to, true) }); err != nil {
 		return err
 	}
+	isWanted = isWanted && !r.isBlocked(to.Email)
 	// What has begun ends, also while the server stops.
 	ctx = context.WithoutCancel(ctx)
 	var failure error

@@ -99,8 +99,23 @@ type database struct {
 	who *httpd.Caller
 }
 
+func (d *database) isAllowed() bool { return d.env.HTTP.Keys.Holds(d.who.Key) }
+
+// OnRevoke implements postgres.Database. Access also ends with the project.
+func (d *database) OnRevoke(end func()) (stop func()) {
+	allowed, unwatch := d.env.HTTP.WhileAllowed(d.env.HTTP.Context(), d.isAllowed)
+	keep := context.AfterFunc(allowed, end)
+	return func() {
+		keep()
+		unwatch()
+	}
+}
+
 // Run implements postgres.Database. The time limit of queries is for the first row: clients may read many.
 func (d *database) Run(ctx context.Context, statement sql.Statement, readsData bool, use func(row []any) error) (err error) {
+	if !d.isAllowed() {
+		return httpd.ErrRevoked
+	}
 	a := d.API
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

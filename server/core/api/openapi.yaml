@@ -1912,7 +1912,9 @@ paths:
                 events: {type: array, maxItems: 64, items: {type: string, maxLength: 256, examples: ["page_*"]}}
                 rate: {type: number, minimum: 0, description: "Events per second for a write key, requests per second for others. 0 is unlimited."}
                 address_rate: {type: number, minimum: 0, description: The same per client address.}
-                rotate: {type: string, description: Name of the key to rotate. Excludes all other fields.}
+                server_side: {type: boolean, description: A write key that also evaluates server-side flags. Keep it secret.}
+                verify_identity: {type: boolean, description: "A write key that accepts only signed user IDs: the ID, a dot, and the hexadecimal HMAC-SHA256 of the ID."}
+                rotate: {type: string, description: Name of the key to rotate. Excludes all other fields but verify_identity.}
       responses:
         "200":
           description: The key is active.
@@ -2756,6 +2758,7 @@ paths:
                   roles: {type: array, description: Custom roles., items: {$ref: "#/components/schemas/Role"}}
                   members: {type: array, items: {$ref: "#/components/schemas/Member"}}
                   invitations: {type: array, items: {$ref: "#/components/schemas/Invitation"}}
+                  left_behind: {$ref: "#/components/schemas/LeftBehind"}
         default: {$ref: "#/components/responses/Failure"}
   /api/members/{id}:
     parameters: [{name: id, in: path, required: true, schema: {type: string}}]
@@ -2782,10 +2785,10 @@ paths:
     delete:
       operationId: deleteMember
       summary: Delete an account
-      description: Needs an admin key. Dashboards and saved queries of the member stay. Reports no longer go to the address.
+      description: Needs an admin key. Dashboards and saved queries of the member stay. Reports no longer go to the address, and links that the member made for invitations and new passwords end.
       parameters: [{$ref: "#/components/parameters/ifMatch"}]
       responses:
-        "200": {description: Deleted., content: {application/json: {schema: {type: object, required: [deleted], additionalProperties: false, properties: {deleted: {const: true}}}}}}
+        "200": {description: Deleted., content: {application/json: {schema: {type: object, required: [deleted], additionalProperties: false, properties: {deleted: {const: true}, left_behind: {$ref: "#/components/schemas/LeftBehind"}}}}}}
         default: {$ref: "#/components/responses/Failure"}
   /api/members/{id}/reset:
     post:
@@ -4179,6 +4182,7 @@ components:
         index: {type: integer, description: "Version, for If-Match."}
         at: {type: string, format: date-time}
         text: {type: string}
+        internal: {type: boolean, description: "Public links do not show it, because no admin wrote it."}
     FlagChange:
       type: object
       additionalProperties: false
@@ -4186,6 +4190,7 @@ components:
       properties: &flag_properties
         description: {type: string, maxLength: 2000}
         disabled: {type: boolean, description: Everybody has the default.}
+        serverOnly: {type: boolean, description: "The flag does not exist for write keys, except for server-side ones."}
         variants:
           type: array
           description: "What the flag can be. Without variants, it is `on` (true) or `off` (false)."
@@ -4578,6 +4583,24 @@ components:
         rate: {type: number}
         address_rate: {type: number}
         static: {type: boolean, description: Set on the command line.}
+        creator: {type: string, description: "ID of the member who created the key, or the key that created it."}
+        server_side: {type: boolean}
+        verify_identity: {type: boolean}
+        identity_secret: {type: string, description: Signs user IDs. Only in the response that creates the key.}
+    LeftBehind:
+      type: array
+      description: Keys and public links whose creator could no longer create them. They work until somebody revokes them.
+      items:
+        type: object
+        required: [kind, name, path, creator]
+        additionalProperties: false
+        properties:
+          kind: {enum: [write key, read key, collect key, admin key, public link]}
+          name: {type: string}
+          project: {type: string, description: Set if it is in another project.}
+          path: {type: string, description: "DELETE revokes it. In another project, it comes after /p/PROJECT."}
+          creator: {type: string, description: ID of the member.}
+          by: {type: string, description: "Name of the member, unless the account was deleted."}
     Versions:
       type: object
       required: [min, max]

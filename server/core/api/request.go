@@ -37,8 +37,12 @@ type Request struct {
 	Now                  time.Time
 	Caller               string // name of the member or key; "" without one
 	Member               string // ID of the member; "" for a key
-	IsOwner              bool   // the caller can manage owners
-	Session              string // ID of the member's session
+	// Creator is the ID of the member who answers for what the request creates: the caller, or who created the key.
+	Creator string
+	KeyID   string // of a key that can be revoked; "" for other callers
+	IsAdmin bool   // the caller has the rights of an admin, such as to publish
+	IsOwner bool   // the caller can manage owners
+	Session string // ID of the member's session
 	// Restriction is what the caller must not see; nil if there is none.
 	Restriction *Restriction
 	Address     netip.Addr
@@ -56,6 +60,16 @@ type Restriction struct {
 	Role       string
 	MinPersons int                    // hides numbers about fewer persons; 0 shows all
 	Hides      func(path string) bool // reports whether a field is hidden
+}
+
+// Grant is something that gives access, and that outlasts the role of the member who created it.
+type Grant struct {
+	Kind          string `json:"kind"` // such as "admin key" or "public link"
+	Name          string `json:"name"`
+	Project       string `json:"project,omitzero"` // "" for the project of the request
+	Path          string `json:"path"`             // in that project; DELETE revokes it
+	Creator       string `json:"creator"`          // ID of the member
+	ManagesOwners bool   `json:"-"`
 }
 
 // Deleted is the response to a deletion.

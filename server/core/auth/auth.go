@@ -1,4 +1,4 @@
-// Package auth decides who may do what. A write key can only send events, so that it can be public in
+// Package auth decides who may do what. A write key sends events and gets the values of flags; it can be public in
 // websites and apps. A read key runs queries. An admin key can do everything.
 //
 // On the path of an event or query it comes first: Keyring finds the key of a request and checks its

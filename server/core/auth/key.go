@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -35,6 +36,14 @@ type Key struct {
 	AddressRate float64
 	// Limited is set for an admin key that cannot manage owners, because whoever made it could not either.
 	Limited bool
+	// Creator is the ID of the member who created the key, or who created the key that did; "" if there is none.
+	Creator string
+	// ServerSide is set for a write key that is not public. It gets server-side flags, too.
+	ServerSide bool
+	// VerifiesIdentity is set for a write key that accepts only user IDs that were signed with IdentitySecret, see Keyring.Verifier.
+	// The secret is missing after a rebuild from an archive without secrets; then no signature is right.
+	VerifiesIdentity bool
+	IdentitySecret   string
 
 	Static bool   // from the command line, not from the log
 	Index  uint64 // log entry that stored the key
@@ -58,21 +67,26 @@ const (
 	maxKeyBytes = 512
 
 	keyVersion = 1
+	// verifyingKeyVersion makes earlier releases refuse a key that verifies identities, instead of accepting every user ID.
+	verifyingKeyVersion = 2
 )
 
 // document is a key in the log, as JSON. Its kind is DocumentKind, and its name is the SHA-256 of the
 // key's text in hexadecimal.
 type document struct {
-	Version     int      `json:"version"`
-	Name        string   `json:"name"`
-	Kind        string   `json:"kind"`
-	Source      string   `json:"source,omitzero"`
-	Made        string   `json:"made"` // RFC 3339
-	Origins     []string `json:"origins,omitempty"`
-	Events      []string `json:"events,omitempty"`
-	Rate        float64  `json:"rate,omitzero"`
-	AddressRate float64  `json:"address_rate,omitzero"`
-	Limited     bool     `json:"limited,omitzero"`
+	Version        int      `json:"version"`
+	Name           string   `json:"name"`
+	Kind           string   `json:"kind"`
+	Source         string   `json:"source,omitzero"`
+	Made           string   `json:"made"` // RFC 3339
+	Origins        []string `json:"origins,omitempty"`
+	Events         []string `json:"events,omitempty"`
+	Rate           float64  `json:"rate,omitzero"`
+	AddressRate    float64  `json:"address_rate,omitzero"`
+	Limited        bool     `json:"limited,omitzero"`
+	Creator        string   `json:"creator,omitzero"`
+	ServerSide     bool     `json:"server_side,omitzero"`
+	IdentitySecret string   `json:"identity_secret,omitzero"`
 }
 
 // Issued is a new key.
@@ -92,6 +106,9 @@ func New(like Key, random io.Reader) (*Issued, error) {
 	k := &Issued{Key: like, Text: "spoor_" + like.Role.String()[:1] + "_" + NewToken(random)}
 	k.Static = false
 	k.Index = 0
+	if k.VerifiesIdentity {
+		k.IdentitySecret = "spoor-identity-" + NewToken(random)
+	}
 	k.setHash(sha256.Sum256([]byte(k.Text)))
 	var err error
 	k.Document, err = k.document()
@@ -100,17 +117,24 @@ func New(like Key, random io.Reader) (*Issued, error) {
 
 // document returns the value of the document that stores the key.
 func (k *Key) document() ([]byte, error) {
+	version := keyVersion
+	if k.VerifiesIdentity {
+		version = verifyingKeyVersion
+	}
 	value, err := json.Marshal(document{
-		Version:     keyVersion,
-		Name:        k.Name,
-		Kind:        k.Role.String(),
-		Source:      k.Source,
-		Made:        k.Made.UTC().Format(time.RFC3339),
-		Origins:     k.Origins,
-		Events:      k.Events,
-		Rate:        k.Rate,
-		AddressRate: k.AddressRate,
-		Limited:     k.Limited,
+		Version:        version,
+		Name:           k.Name,
+		Kind:           k.Role.String(),
+		Source:         k.Source,
+		Made:           k.Made.UTC().Format(time.RFC3339),
+		Origins:        k.Origins,
+		Events:         k.Events,
+		Rate:           k.Rate,
+		AddressRate:    k.AddressRate,
+		Limited:        k.Limited,
+		Creator:        k.Creator,
+		ServerSide:     k.ServerSide,
+		IdentitySecret: k.IdentitySecret,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("encode key %q: %w", k.Name, err)
@@ -139,7 +163,7 @@ func decodeKey(d Stored) (*Key, error) {
 	if err := json.Unmarshal(d.Value, &doc); err != nil {
 		return nil, err
 	}
-	if doc.Version != keyVersion {
+	if doc.Version != keyVersion && doc.Version != verifyingKeyVersion {
 		return nil, fmt.Errorf("unsupported version %d; a newer release has written it", doc.Version)
 	}
 	hash, err := hex.DecodeString(d.Name)
@@ -155,6 +179,11 @@ func decodeKey(d Stored) (*Key, error) {
 		AddressRate: doc.AddressRate,
 		Limited:     doc.Limited,
 		Index:       d.Index,
+		Creator:     doc.Creator,
+		ServerSide:  doc.ServerSide,
+
+		VerifiesIdentity: doc.Version == verifyingKeyVersion,
+		IdentitySecret:   doc.IdentitySecret,
 	}
 	if k.Role, err = ParseRole(doc.Kind); err != nil {
 		return nil, err
@@ -166,14 +195,30 @@ func decodeKey(d Stored) (*Key, error) {
 	return k, nil
 }
 
-// Limit returns the document of a key with Limited set. It is for documents that come from somebody who cannot manage owners.
-func Limit(value []byte) ([]byte, error) {
+// Adopt returns the document of a key that somebody restores, who may have written it. They become its creator, unless creator is
+// "", and it can manage owners only if they can.
+func Adopt(value []byte, creator string, isOwner bool) ([]byte, error) {
+	if creator == "" && isOwner {
+		return value, nil
+	}
 	var doc document
 	if err := json.Unmarshal(value, &doc); err != nil {
 		return nil, err
 	}
-	doc.Limited = doc.Kind == Admin.String()
+	doc.Limited = doc.Kind == Admin.String() && (doc.Limited || !isOwner)
+	doc.Creator = cmp.Or(creator, doc.Creator)
 	return json.Marshal(doc)
+}
+
+// WithoutSecret returns the document of a key without its identity secret, and the name of the key if it had one.
+func WithoutSecret(value []byte) (public []byte, name string) {
+	var doc document
+	if json.Unmarshal(value, &doc) != nil || doc.IdentitySecret == "" {
+		return value, ""
+	}
+	doc.IdentitySecret = ""
+	public, _ = json.Marshal(doc) // it was just decoded
+	return public, doc.Name
 }
 
 // Check returns an error if a key cannot have these attributes.
@@ -188,6 +233,8 @@ func (k *Key) Check() error {
 		return errors.New("a write key needs a source, which is stored with its events")
 	case k.Role != Write && (k.Source != "" || len(k.Events) > 0):
 		return errors.New("only write keys can have source and events")
+	case k.Role != Write && (k.ServerSide || k.VerifiesIdentity):
+		return errors.New("only write keys can be server-side or verify identities")
 	case !isValidRate(k.Rate) || !isValidRate(k.AddressRate):
 		return fmt.Errorf("a rate must be a number per second from 0, which is no limit, to %g", MaxRate)
 	case len(k.Origins) > MaxPatterns || len(k.Events) > MaxPatterns:

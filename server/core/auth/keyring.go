@@ -253,6 +253,14 @@ func (r *Keyring) Admit(need Role, candidates ...[]byte) (key *Key, v Verdict) {
 	return nil, Missing
 }
 
+// Holds reports whether a key that Admit has returned is still valid. nil stands for a request without one.
+func (r *Keyring) Holds(k *Key) bool {
+	if k == nil {
+		return r.IsOpen()
+	}
+	return r.current().find(k.hash) != nil || r.outer != nil && r.outer.Holds(k)
+}
+
 // List returns all keys by name, then the oldest first, and an error for each key in the log that is not
 // readable. The caller must not change the keys.
 func (r *Keyring) List() (keys []*Key, unreadable []error) {

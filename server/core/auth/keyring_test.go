@@ -2,6 +2,8 @@ package auth_test
 
 import (
 	"bytes"
+	"crypto/hmac"
+	"crypto/sha256"
 	"fmt"
 	"math/rand"
 	"slices"
@@ -346,4 +348,19 @@ func TestAChangeDecodesOnlyNewKeys(t *testing.T) {
 		require.Len(t, list, len(s.docs))
 		require.True(t, slices.IsSortedFunc(list, func(a, b *auth.Key) int { return strings.Compare(a.Name, b.Name) }))
 	}
+}
+
+func TestAKeyWhoseSecretWasWithheldAcceptsNoUser(t *testing.T) {
+	issued, err := auth.New(auth.Key{Name: "web", Role: auth.Write, Source: "web", VerifiesIdentity: true}, rand.New(rand.NewSource(1)))
+	require.NoError(t, err)
+	public, name := auth.WithoutSecret(issued.Document)
+	require.Equal(t, "web", name)
+	require.NotContains(t, string(public), issued.IdentitySecret)
+	r := &auth.Keyring{}
+	r.Attach(&store{docs: map[string]auth.Stored{"web": {Name: issued.DocumentName(), Value: public}}})
+	restored, _ := r.Identify([]byte(issued.Text))
+	mac := hmac.New(sha256.New, nil)
+	mac.Write([]byte("ada"))
+	_, ok := r.Verifier(restored)(fmt.Appendf(nil, "ada.%x", mac.Sum(nil)))
+	require.False(t, ok)
 }

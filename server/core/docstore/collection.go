@@ -29,6 +29,7 @@ type collection struct {
 type funcs struct {
 	References func(v any) []Ref
 	Serves     func(v any, as string) bool
+	IsPublic   func(v any) bool
 	Erase      func(ctx context.Context, e *Erasure, name string, v any) error
 	Withhold   func(name string, v any) (public any, notice string)
 	Admit      func(r *api.Request, others []Document, v any) error
@@ -119,7 +120,7 @@ func (c *collection) Save(r *api.Request, change func(current any) (any, error))
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	before := c.Stored(r.Name)
-	if err := cmp.Or(r.CheckVersion(c.Noun, before.Index), c.checkRoom(before)); err != nil {
+	if err := cmp.Or(c.checkPublic(r), r.CheckVersion(c.Noun, before.Index), c.checkRoom(before)); err != nil {
 		return nil, err
 	}
 	next, err := change(c.readable(before))
@@ -138,7 +139,7 @@ func (c *collection) Remove(r *api.Request) (any, error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	before := c.Stored(r.Name)
-	if err := r.CheckVersion(c.Noun, before.Index); err != nil {
+	if err := cmp.Or(c.checkPublic(r), r.CheckVersion(c.Noun, before.Index)); err != nil {
 		return nil, err
 	}
 	if before.Index == 0 {

@@ -149,6 +149,27 @@ func (s *Store) checkReference(from, to Ref) error {
 	return fmt.Errorf("unknown %s %.100q; create it first", noun, to.Name)
 }
 
+// checkPublic refuses a request to change what a public document shows, unless it is from an admin.
+func (c *collection) checkPublic(r *api.Request) error {
+	if r.IsAdmin || c.funcs.Serves == nil && c.funcs.IsPublic == nil {
+		return nil
+	}
+	changed, seen := Ref{Kind: c.Kind, Name: r.Name}, map[Ref]bool{}
+	for _, other := range c.store.all() {
+		if other.funcs.IsPublic == nil {
+			continue
+		}
+		for _, d := range other.AllStored() {
+			v := other.readable(d)
+			if v != nil && other.funcs.IsPublic(v) && c.store.pathTo(changed, Ref{Kind: d.Kind, Name: d.Name}, seen) != nil {
+				return api.Fail(http.StatusForbidden, "forbidden",
+					"this would change the public %s %.100q, which only an admin can do; ask one, or save a copy under another name", other.Noun, other.title(d))
+			}
+		}
+	}
+	return nil
+}
+
 // pathTo returns the names of the documents that lead from at to goal, both included; nil if there is no such path.
 func (s *Store) pathTo(goal, at Ref, seen map[Ref]bool) []string {
 	at.As = ""

@@ -24,6 +24,9 @@ type Spec[T any] struct {
 	NoReferences bool
 	// Serves reports whether a document can be used as what Ref.As says. Only collections that set it can be referred to; see Always.
 	Serves func(v *T, as string) bool
+	// IsPublic reports whether people without a key see what a document defines. Only admins can change or delete such a document,
+	// or one that it needs. Optional.
+	IsPublic func(*T) bool
 	// PartOf is the kind of the document that each of these belongs to. A part has the name of its owner, or that name, a slash
 	// and more. It is deleted with its owner.
 	PartOf string
@@ -112,6 +115,9 @@ func Open[T any](s *Store, spec *Spec[T]) *Collection[T] {
 	}
 	if spec.Serves != nil {
 		f.Serves = func(v any, as string) bool { return spec.Serves(v.(*T), as) }
+	}
+	if spec.IsPublic != nil {
+		f.IsPublic = func(v any) bool { return spec.IsPublic(v.(*T)) }
 	}
 	if spec.Erase != nil {
 		f.Erase = func(ctx context.Context, e *Erasure, name string, v any) error {

@@ -17,6 +17,8 @@ type Caller struct {
 	Key     *auth.Key // nil if the request needed no key, or came from a member
 	Member  *Member
 	Address netip.Addr
+
+	inSession bool // the key is that of a dashboard session
 }
 
 // Member is a person who is signed in, with their role in this project.
@@ -28,6 +30,7 @@ type Member struct {
 	IsOwner  bool
 	// Restriction is set for a custom role, which must not see everything.
 	Restriction *api.Restriction
+	RoleVersion uint64 // log index of the last change of a custom role
 }
 
 // Sessions tells who is signed in to the dashboard.
@@ -36,16 +39,17 @@ type Sessions interface {
 	SignedIn(ctx *fasthttp.RequestCtx) *Member
 	// SessionKey returns the text of the key with which that browser signed in, or nil.
 	SessionKey(ctx *fasthttp.RequestCtx) []byte
-	// BySession returns the member of a session that is still valid, or nil.
-	BySession(id string) *Member
+	// Follow returns a function that reports whether that browser is still signed in as m, with the same rights, or with a key if
+	// m is nil. It does not keep ctx, and is for one goroutine at a time.
+	Follow(ctx *fasthttp.RequestCtx, m *Member) func() bool
 }
 
 // noSessions is for a server without a dashboard.
 type noSessions struct{}
 
-func (noSessions) SignedIn(*fasthttp.RequestCtx) *Member  { return nil }
-func (noSessions) SessionKey(*fasthttp.RequestCtx) []byte { return nil }
-func (noSessions) BySession(string) *Member               { return nil }
+func (noSessions) SignedIn(*fasthttp.RequestCtx) *Member            { return nil }
+func (noSessions) SessionKey(*fasthttp.RequestCtx) []byte           { return nil }
+func (noSessions) Follow(*fasthttp.RequestCtx, *Member) func() bool { return nil }
 
 // Restriction returns what the caller must not see, or nil.
 func (c *Caller) Restriction() *api.Restriction {
@@ -83,6 +87,17 @@ func (c *Caller) Name() string {
 		return c.Member.Name
 	case c.Key != nil:
 		return c.Key.Name
+	}
+	return ""
+}
+
+// Creator returns the ID of the member who answers for what the caller creates; "" if there is none.
+func (c *Caller) Creator() string {
+	switch {
+	case c.Member != nil:
+		return c.Member.ID
+	case c.Key != nil:
+		return c.Key.Creator
 	}
 	return ""
 }
@@ -164,7 +179,10 @@ func (s *Server) CheckAccess(ctx *fasthttp.RequestCtx, rule Access) error {
 			return s.admitMember(ctx, rule, member)
 		}
 	}
-	return s.CheckKey(ctx, rule, authorization, s.Sessions.SessionKey(ctx))
+	sessionKey := s.Sessions.SessionKey(ctx)
+	err := s.CheckKey(ctx, rule, authorization, sessionKey)
+	CallerOf(ctx).inSession = sessionKey != nil
+	return err
 }
 
 // WriteKeyCandidates returns what may be the key of a request with events.
@@ -286,7 +304,7 @@ func (s *Server) OwnURL(ctx *fasthttp.RequestCtx) string {
 	if s.DashboardURL != "" {
 		return s.DashboardURL
 	}
-	return Scheme(ctx) + "://" + string(ctx.Host())
+	return Scheme(ctx) + "://" + string(ctx.Host()) + Prefix(ctx)
 }
 
 // Scheme returns the scheme that the client uses.

@@ -295,7 +295,7 @@ func (b *Body) Restore(ctx *fasthttp.RequestCtx) {
 // ReadJSON decodes a small body, which must have no unknown members. The body stays in the request, so that ServeHere can still
 // forward it.
 func (s *Server) ReadJSON(ctx *fasthttp.RequestCtx, to Target, into any) error {
-	b, err := s.ReadBody(ctx, to.MaxBody)
+	b, err := s.readCommand(ctx, to.MaxBody)
 	if err != nil {
 		return err
 	}

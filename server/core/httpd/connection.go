@@ -274,10 +274,15 @@ func writeTooManyConnections(conn net.Conn) {
 }
 
 // WhilePresent returns a context for work that only serves the client of ctx. It ends when the client
-// closes the connection, or half of it; after timeout; or when Shutdown stops waiting. The caller must
-// call stop before the handler returns.
+// closes the connection, or half of it; when it loses its rights; after timeout; or when Shutdown stops waiting.
+// The caller must call stop before the handler returns.
 func (s *Server) WhilePresent(ctx *fasthttp.RequestCtx, timeout time.Duration) (work context.Context, stop func()) {
-	work, cancel := context.WithTimeout(s.ctx, timeout)
+	limited, release := context.WithTimeout(s.ctx, timeout)
+	work, unwatch := s.WhileAllowed(limited, s.stillAllowed(ctx))
+	cancel := func() {
+		unwatch()
+		release()
+	}
 	conn := ctx.Conn()
 	if sockets.Check(conn) == sockets.Unknown {
 		return work, cancel

@@ -9,7 +9,7 @@ import (
 // maxRequestHeaders limits the header names that a preflight can ask for, in bytes.
 const maxRequestHeaders = 1024
 
-// allowOrigin lets pages of any website send events: their write key can only append, and cookies have no
+// allowOrigin lets pages of any website send events: their write key is public anyway, and cookies have no
 // effect. The response names the origin instead of "*", because some clients send credentials. For a
 // preflight, allowOrigin writes the whole response and returns true.
 func allowOrigin(ctx *fasthttp.RequestCtx, methods string) (answered bool) {

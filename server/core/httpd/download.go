@@ -26,13 +26,14 @@ func (s *Server) Download(ctx *fasthttp.RequestCtx, contentType string, write fu
 }
 
 // StreamBody responds with what write writes. An error before the first piece is returned, to become the response. A later one
-// cuts the response off. write goes on after the handler has returned, so it must not use ctx; work ends when the client leaves.
+// cuts the response off. write goes on after the handler has returned, so it must not use ctx; work ends as in WhilePresent.
 func (s *Server) StreamBody(ctx *fasthttp.RequestCtx, contentType string, write func(work context.Context, w io.Writer) error) error {
 	work, stop := s.WhilePresent(ctx, maxDownloadTime)
 	d := &download{conn: ctx.Conn(), timeout: s.WriteTimeout, started: make(chan struct{}), flushed: time.Now()}
 	d.out, d.in = io.Pipe()
 	s.Go(func() {
 		defer stop()
+		defer context.AfterFunc(work, func() { _ = d.in.CloseWithError(context.Cause(work)) })() // also if write waits for the client
 		d.end(write(work, d))
 	})
 	<-d.started

@@ -42,6 +42,9 @@ func RespondJSON(ctx *fasthttp.RequestCtx, v any) error {
 
 // RespondError writes the response to an error.
 func (s *Server) RespondError(ctx *fasthttp.RequestCtx, err error) {
+	if errors.Is(err, context.Canceled) && !s.stillAllowed(ctx)() {
+		err = ErrRevoked
+	}
 	var q *api.QueryError
 	if errors.As(err, &q) {
 		ctx.SetStatusCode(fasthttp.StatusBadRequest)

@@ -58,6 +58,7 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 	found := s.findEndpoint(ctx.URI().PathOriginal())
 	defer s.finish(ctx, &found, start)
 	s.markOrigin(ctx)
+	s.markPrefix(ctx)
 	if int(s.http.GetOpenConnectionsCount()) > s.MaxConns-s.MaxConns/8 {
 		ctx.SetConnectionClose() // idle connections must not keep new clients out
 	}
@@ -145,7 +146,7 @@ func (s *Server) serveRoute(ctx *fasthttp.RequestCtx, routes *pathRoutes, segmen
 // ServeJSON makes a route's handler of a function that does not know about HTTP.
 func (s *Server) ServeJSON(run func(*api.Request) (any, error)) func(*fasthttp.RequestCtx, Target) error {
 	return func(ctx *fasthttp.RequestCtx, to Target) error {
-		b, err := s.ReadBody(ctx, to.MaxBody)
+		b, err := s.readCommand(ctx, to.MaxBody)
 		if err != nil {
 			return err
 		}
@@ -190,6 +191,8 @@ func (s *Server) request(ctx *fasthttp.RequestCtx) *api.Request {
 		IfNoneMatch: string(ctx.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)),
 		Now:         s.Now(),
 		Caller:      who.Name(),
+		Creator:     who.Creator(),
+		IsAdmin:     who.Key == nil || who.Key.Role == auth.Admin,
 		IsOwner:     s.IsOwner(who),
 		Restriction: who.Restriction(),
 		Address:     who.Address,
@@ -198,6 +201,10 @@ func (s *Server) request(ctx *fasthttp.RequestCtx) *api.Request {
 	}
 	if who.Member != nil {
 		r.Member, r.Session = who.Member.ID, who.Member.Session
+		r.IsAdmin = who.Member.Level == auth.Admin
+	}
+	if who.Key != nil && !who.Key.Static {
+		r.KeyID = who.Key.ID
 	}
 	return r
 }

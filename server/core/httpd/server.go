@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"net/url"
 	"sync"
 	"time"
 
@@ -82,6 +83,8 @@ type Server struct {
 	forwarder    *routing.Forwarder
 	freshness    *routing.Freshness
 	listeners    listeners
+	watches      watches
+	dashboard    *url.URL      // of the default project; empty without DashboardURL
 	refusing     chan struct{} // connections that are being refused
 
 	ctx        context.Context // ends when Shutdown stops waiting
@@ -115,6 +118,8 @@ func New(opts Options) *Server {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.accepting, s.refuse = context.WithCancel(s.ctx)
+	s.Go(func() { s.watches.run(s.ctx) })
+	s.dashboard = rootOf(opts.DashboardURL, opts.Project)
 	s.metrics = newMetrics(s.Metrics)
 	s.forwarder = routing.NewForwarder(opts.Cluster, opts.WaitTimeout, opts.CommitTimeout+opts.WaitTimeout, s.Metrics)
 	s.http = s.newHTTPServer()

@@ -12,14 +12,13 @@ import (
 
 	"spoor/internal/sockets"
 	"spoor/server/core/api"
-	"spoor/server/core/auth"
 )
 
 const (
 	// heartbeat keeps proxies from closing a quiet stream, and finds clients that have gone.
 	heartbeat = 15 * time.Second
-	// maxListening is when a stream ends, so that the key of the client is checked again. Clients come back by
-	// themselves and miss nothing. Members are checked with each heartbeat.
+	// maxListening is when a stream ends, so that a proxy checks the client again. Clients come back by
+	// themselves and miss nothing.
 	maxListening = 15 * time.Minute
 	// listenerTimeout is how long a client may take for a page of events; it keeps the page in memory.
 	listenerTimeout = 10 * time.Second
@@ -65,13 +64,11 @@ func (s *Server) Listen(ctx *fasthttp.RequestCtx, subscribe func() (Subscription
 		done()
 		return err
 	}
+	listening, unwatch := s.WhileAllowed(listening, s.stillAllowed(ctx))
 	end := func() {
+		unwatch()
 		subscribed.Close()
 		done()
-	}
-	session := ""
-	if member := CallerOf(ctx).Member; member != nil {
-		session = member.Session
 	}
 	header := streamHeader(ctx)
 	// fasthttp does not call the handler if the connection breaks before.
@@ -88,23 +85,14 @@ func (s *Server) Listen(ctx *fasthttp.RequestCtx, subscribe func() (Subscription
 		go func() { // without the request, whose memory fasthttp uses again
 			defer end()
 			defer conn.Close()
-			_ = s.stream(listening, conn, session, header, subscribed)
+			_ = s.stream(listening, conn, header, subscribed)
 		}()
 	})
 	return nil
 }
 
-// mayGoOn reports whether the session of a member still allows what it did.
-func (s *Server) mayGoOn(session string) bool {
-	if session == "" {
-		return true
-	}
-	m := s.Sessions.BySession(session)
-	return m != nil && m.Level.Allows(auth.Read) && m.Restriction == nil
-}
-
-// stream writes to a client until it, its session or ctx ends.
-func (s *Server) stream(ctx context.Context, conn net.Conn, session, header string, subscribed Subscription) error {
+// stream writes to a client until it leaves or ctx ends.
+func (s *Server) stream(ctx context.Context, conn net.Conn, header string, subscribed Subscription) error {
 	if tcp, ok := conn.(interface{ SetWriteBuffer(int) error }); ok {
 		_ = tcp.SetWriteBuffer(listenerBuffer)
 	}
@@ -140,7 +128,7 @@ func (s *Server) stream(ctx context.Context, conn net.Conn, session, header stri
 		select {
 		case <-changed:
 		case <-beat.C:
-			if sockets.Check(conn) == sockets.Closed || !s.mayGoOn(session) {
+			if sockets.Check(conn) == sockets.Closed {
 				return nil
 			}
 			if err := write(subscribed.Beat()); err != nil {

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"time"
 
+	"spoor/server/core/api"
 	"spoor/server/core/docstore"
 	"spoor/server/core/httpd"
 	"spoor/server/core/jobs"
@@ -34,6 +35,7 @@ type Env struct {
 	DashboardURL string // for links in messages; "" if it is unknown
 
 	erasers []Eraser
+	grants  []func() []api.Grant
 }
 
 // Eraser discards the copies of tracked persons' data that a feature holds outside of documents, in files or memory. It is
@@ -50,6 +52,17 @@ func (e *Env) Erase(deletion uint64) (err error) {
 		err = errors.Join(err, erase(deletion))
 	}
 	return err
+}
+
+// AddGrants adds a list of what members have created that gives access. Only constructors may call it.
+func (e *Env) AddGrants(list func() []api.Grant) { e.grants = append(e.grants, list) }
+
+// Grants returns the content of all such lists.
+func (e *Env) Grants() (all []api.Grant) {
+	for _, list := range e.grants {
+		all = append(all, list()...)
+	}
+	return all
 }
 
 // IfLeader returns a function that writes metrics only while this node leads, for those that only the leader knows.

@@ -2,6 +2,8 @@ package collect_test
 
 import (
 	"context"
+	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -216,6 +218,11 @@ func TestACollectorHasTheRulesOfItsServer(t *testing.T) {
 	auth := []string{"Authorization", "Bearer " + admin}
 	cfg.Key = keyOf(t, request(t, "POST", url+"/api/keys", `{"kind":"collect"}`, auth...).body)
 	web := keyOf(t, request(t, "POST", url+"/api/keys", `{"kind":"write","source":"web"}`, auth...).body)
+	var verifying struct {
+		Key    string
+		Secret string `json:"identity_secret"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(request(t, "POST", url+"/api/keys", `{"kind":"write","source":"app","verify_identity":true}`, auth...).body), &verifying))
 
 	collector, stop := startCollector(t, cfg)
 	send := func(key, body string) reply {
@@ -236,6 +243,14 @@ func TestACollectorHasTheRulesOfItsServer(t *testing.T) {
 		r := request(t, "POST", url+"/api/events/export", `{"where":"eventName = \"buy\""}`, auth...)
 		return strings.Contains(r.body, `"email":"[personal]"`) && strings.Contains(r.body, `"source":"web"`)
 	}, maxWait, 50*time.Millisecond, "the event is stored as the collector has redacted it, though [personal] is not an address")
+
+	mac := hmac.New(sha256.New, []byte(verifying.Secret))
+	mac.Write([]byte("u2"))
+	require.Contains(t, send(verifying.Key, `{"eventName":"view","userId":"u2"}`).body, "unverified_user")
+	require.Equal(t, http.StatusOK, send(verifying.Key, fmt.Sprintf(`{"eventName":"view","userId":"u2.%x"}`, mac.Sum(nil))).status)
+	require.Eventually(t, func() bool {
+		return strings.Contains(request(t, "POST", url+"/api/events/export", `{}`, auth...).body, `"userId":"u2"`)
+	}, maxWait, 50*time.Millisecond, "the collector removes the signature")
 
 	stop()
 	cfg.Server = "http://127.0.0.1:1" // the collector starts without its server

@@ -227,17 +227,15 @@ func (h *host) EvaluateFlags(ctx *fasthttp.RequestCtx, key []byte, id string, at
 		}
 		return nil, errElsewhere
 	}
-	source, err := h.Admit(ctx, key)
+	if _, err := h.Admit(ctx, key); err != nil {
+		return nil, err
+	}
+	who, err := h.flags.Subject(ctx, id, attributes)
 	if err != nil {
 		return nil, err
 	}
-	who, err := h.flags.Subject(id, attributes)
-	if err != nil {
-		return nil, err
-	}
-	who.Source = source
 	isUse := len(names) > 0
-	if names, err = h.flags.Existing(names); err != nil {
+	if names, err = h.flags.Existing(who, names); err != nil {
 		return nil, err
 	}
 	if !isUse {

@@ -22,6 +22,8 @@ import (
 type IdentifyBatch struct {
 	// Stripped counts the calls that All has stored without some of their traits.
 	Stripped int
+	// Verify is that of the Sender. Set it after Reset.
+	Verify event.Verifier
 
 	limits   event.Limits
 	govern   IdentifyGovernor
@@ -94,6 +96,7 @@ func (b *IdentifyBatch) Take(index int, kind string, raw []byte) (taken bool, re
 	if b.dec == nil {
 		b.dec = event.NewDecoder(b.limits)
 	}
+	b.dec.Verify(b.Verify)
 	call, rej := ReadIdentify(b.dec, raw, b.received, b.govern)
 	if rej != nil {
 		return true, rej

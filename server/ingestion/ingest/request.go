@@ -47,6 +47,7 @@ type Sender struct {
 	Source string // stored with each event; "" for none
 	// Allows reports whether the sender may store events with a name; nil allows all names.
 	Allows func(name []byte) bool
+	Verify event.Verifier // nil believes every userId
 }
 
 // IdentifyReader takes the identify calls among the items of a body.
@@ -372,6 +373,7 @@ func (r *Request) useBuilder(own bool) {
 	}
 	b.dec.SetOrigin(r.Input.Origin)
 	b.dec.Restrict(r.Sender.Allows)
+	b.dec.Verify(r.Sender.Verify)
 }
 
 // abort gives the builder back without rows of this request.

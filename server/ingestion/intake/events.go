@@ -1,8 +1,10 @@
 package intake
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -79,8 +81,13 @@ func (in *Intake) NewRequest(ctx *fasthttp.RequestCtx, b *httpd.Body) *ingest.Re
 	if b != nil {
 		r.Input.Decoded = b.DecodingDone
 	}
-	r.Sender = ingest.Sender{Key: who.ID(), Source: who.Source(), Allows: who.AllowedEvents()}
+	r.Sender = ingest.Sender{Key: who.ID(), Source: who.Source(), Allows: who.AllowedEvents(), Verify: in.Verifier(ctx)}
 	return r
+}
+
+// Verifier returns what checks the user IDs of a request, or nil if its key does not verify identities.
+func (in *Intake) Verifier(ctx *fasthttp.RequestCtx) event.Verifier {
+	return in.env.HTTP.Keys.Verifier(httpd.CallerOf(ctx).Key)
 }
 
 // StoreEvents stores the valid events of a body. A long body takes several log entries: if some of them
@@ -102,6 +109,7 @@ func (in *Intake) Store(r *ingest.Request, data []byte) error {
 	}
 	identify := batches.Get().(*ingest.IdentifyBatch)
 	identify.Reset(r.Input.Origin.ReceivedAt)
+	identify.Verify = r.Sender.Verify
 	defer func() {
 		identify.Reset(0) // so that it does not keep the body
 		batches.Put(identify)
@@ -111,7 +119,7 @@ func (in *Intake) Store(r *ingest.Request, data []byte) error {
 	for errors.Is(err, ingest.ErrRetryInOrder) {
 		err = identify.FirstLinks(func(e *ingest.IdentifyEntry) error {
 			return in.RetryWhileBusy(func() error {
-				_, _, err := in.commitCalls(e.Calls) // rejected calls are reported below
+				_, _, err := in.commitCalls(e.Calls, nil) // rejected calls are reported below
 				return err
 			})
 		})
@@ -124,7 +132,7 @@ func (in *Intake) Store(r *ingest.Request, data []byte) error {
 	}
 	err = identify.All(func(e *ingest.IdentifyEntry) error {
 		return in.RetryWhileBusy(func() error {
-			results, index, err := in.commitCalls(e.Calls)
+			results, index, err := in.commitCalls(e.Calls, r.Sender.Verify)
 			if err == nil {
 				r.Result.AddIdentified(e.Index, func(call int) *event.Reject { return rejections[results[call].Refused] }, index)
 			}
@@ -140,11 +148,35 @@ func (in *Intake) Store(r *ingest.Request, data []byte) error {
 	return err
 }
 
-// commitCalls commits identify calls as one log entry.
-func (in *Intake) commitCalls(calls []person.IdentifyCall) (results []engine.IdentifyResult, index uint64, err error) {
+// commitCalls commits identify calls as one log entry. verify is that of the sender.
+//
+// A sender that is verified has proved only its userId, but the traits of a user with too many devices go to whoever has the device.
+// So its links are committed first, and then its traits with the userId alone.
+func (in *Intake) commitCalls(calls []person.IdentifyCall, verify event.Verifier) (results []engine.IdentifyResult, index uint64, err error) {
 	wait, cancel := in.env.HTTP.CommitContext()
 	defer cancel()
-	return in.log.Identify(wait, calls)
+	isMixed := func(c person.IdentifyCall) bool { return c.AnonymousID != nil && len(c.Traits) > 0 }
+	if verify == nil || !slices.ContainsFunc(calls, isMixed) {
+		return in.log.Identify(wait, calls)
+	}
+	var links, traits []person.IdentifyCall
+	var mixed []int // positions of the calls in traits
+	for i, c := range calls {
+		if isMixed(c) {
+			traits = append(traits, person.IdentifyCall{UserID: c.UserID, Time: c.Time, Traits: c.Traits})
+			mixed = append(mixed, i)
+			c.Traits = nil
+		}
+		links = append(links, c)
+	}
+	if results, _, err = in.log.Identify(wait, links); err != nil {
+		return nil, 0, err
+	}
+	ofTraits, index, err := in.log.Identify(wait, traits)
+	for i, r := range ofTraits {
+		results[mixed[i]].Refused = cmp.Or(results[mixed[i]].Refused, r.Refused)
+	}
+	return results, index, err
 }
 
 // Report updates the metrics and the rate of the key, and sets the response headers. A write key

@@ -20,8 +20,9 @@ import (
 // postIdentify links an anonymousId to a user and sets traits of the person.
 func (in *Intake) postIdentify(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 	return in.identify(ctx, to, func(data []byte, received int64) (call person.IdentifyCall, err error) {
-		read, rej := ingest.ReadIdentify(event.NewDecoder(in.env.HTTP.Limits), data, received,
-			in.Governance.GovernIdentify)
+		decoder := event.NewDecoder(in.env.HTTP.Limits)
+		decoder.Verify(in.Verifier(ctx))
+		read, rej := ingest.ReadIdentify(decoder, data, received, in.Governance.GovernIdentify)
 		if rej != nil {
 			return call, rej
 		}
@@ -43,6 +44,13 @@ func (in *Intake) postAlias(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 		if err := api.ReadJSON(data, &call); err != nil {
 			return none, err
 		}
+		if verify := in.Verifier(ctx); verify != nil {
+			userID, ok := verify([]byte(call.UserID))
+			if !ok {
+				return none, ErrUnverified
+			}
+			call.UserID = string(userID)
+		}
 		if err := in.CheckPersonID("userId", call.UserID); err != nil {
 			return none, err
 		}
@@ -56,6 +64,9 @@ func (in *Intake) postAlias(ctx *fasthttp.RequestCtx, to httpd.Target) error {
 		return person.IdentifyCall{UserID: link.UserID, AnonymousID: link.AnonymousID, Time: received}, nil
 	})
 }
+
+// ErrUnverified is the response to a userId without the signature that the key requires.
+var ErrUnverified = api.Fail(fasthttp.StatusBadRequest, event.CodeUnverified, event.UnverifiedHelp)
 
 // CheckPersonID refuses an ID that cannot name a person. field is where the client has sent it.
 func (in *Intake) CheckPersonID(field, id string) error {
@@ -99,7 +110,7 @@ func (in *Intake) identify(ctx *fasthttp.RequestCtx, to httpd.Target,
 	if err != nil {
 		return err
 	}
-	results, index, err := in.commitCalls([]person.IdentifyCall{call})
+	results, index, err := in.commitCalls([]person.IdentifyCall{call}, in.Verifier(ctx))
 	switch {
 	case err != nil:
 		return err

@@ -92,7 +92,7 @@ func readFlagsRequest(x *compat.Exchange) (compat.Object, error) {
 // attributesOf returns what the SDK knows about the person.
 func attributesOf(request compat.Object) map[string]any {
 	attributes := map[string]any{}
-	var ofGroups map[string]any
+	var ofGroups flags.Groups
 	_ = json.Unmarshal(request.Object("person_properties").AppendJSON(nil), &attributes) // valid, as part of the request
 	_ = json.Unmarshal(request.Object("group_properties").AppendJSON(nil), &ofGroups)
 	attributes[flags.GroupsAttribute] = ofGroups

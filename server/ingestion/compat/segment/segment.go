@@ -103,12 +103,13 @@ func settings(x *compat.Exchange, key string) error {
 	if host := string(x.Ctx.Host()); httpd.IsPlainHost(host) {
 		path := string(x.Ctx.URI().PathOriginal())
 		at := strings.Index(path, "/projects/")
-		body = append(append(body, `,"apiHost":`...), quote(host+path[:at])...)
+		body = append(append(body, `,"apiHost":`...), quote(host+httpd.BasePath(x.Ctx)+path[:at])...)
 		body = append(append(body, `,"protocol":`...), quote(httpd.Scheme(x.Ctx))...)
 	}
 	body = append(body, `,"type":"browser","versionSettings":{"version":"4.4.7","componentTypes":["browser"]}}},`+
 		`"plan":{"track":{"__default":{"enabled":true,"integrations":{}}},"identify":{"__default":{"enabled":true}},"group":{"__default":{"enabled":true}}},`+
 		`"edgeFunction":{},"analyticsNextEnabled":true,"middlewareSettings":{},"enabledMiddleware":{},"metrics":{"sampleRate":0},"legacyVideoPluginsEnabled":false,"remotePlugins":[]}`...)
+	x.Ctx.Response.Header.Add(fasthttp.HeaderVary, httpd.PrefixHeader)
 	x.Ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "public, max-age=300")
 	return x.Answer(httpd.JSONType, body)
 }

@@ -169,7 +169,7 @@ func newCollecting(x *compat.Exchange, b *compat.Batch) *collecting {
 	var cookie fasthttp.Cookie
 	cookie.SetKey(cookieName)
 	cookie.SetValue(c.network)
-	cookie.SetPath("/")
+	cookie.SetPath(httpd.Prefix(x.Ctx) + "/")
 	cookie.SetMaxAge(int(cookieLife / time.Second))
 	cookie.SetSameSite(fasthttp.CookieSameSiteLaxMode)
 	if httpd.IsEncrypted(x.Ctx) || strings.HasPrefix(string(h.Peek(fasthttp.HeaderOrigin)), "https://") {
