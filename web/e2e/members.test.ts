@@ -58,3 +58,38 @@ test('the first account closes the server, and its owner invites an analyst', as
     await server.stop()
   }
 })
+
+test('the key of a removed admin is listed, and can be revoked', async () => {
+  const server = await Server.start()
+  const browser = await launchBrowser()
+  try {
+    const post = async (path: string, data: unknown, cookie = '') => {
+      const headers = { 'X-Spoor-Session': '1', Cookie: cookie }
+      const response = await fetch(server.url + path, { method: 'POST', headers, body: JSON.stringify(data) })
+      const body = (await response.json()) as { token?: string }
+      return { token: body.token, cookie: response.headers.get('Set-Cookie')?.split(';')[0] }
+    }
+    const join = async (name: string, role: string, inviter?: string) => {
+      const { token } = await post('/api/invitations', { email: name + '@shop.example', role }, inviter)
+      return (await post('/api/session', { invitation: { token, name, password } })).cookie
+    }
+    const adam = await join('Adam', 'admin', await join('Olga', 'owner'))
+    await post('/api/keys', { kind: 'admin', name: 'back-door' }, adam)
+
+    const { page } = await openTab(browser)
+    await page.goto(server.url + '/#/members')
+    await page.getByLabel('Email').fill('olga@shop.example')
+    await page.getByLabel('Password').fill(password)
+    await page.getByRole('button', { name: 'Sign in', exact: true }).click()
+    await page.getByRole('button', { name: 'Actions for Adam' }).click()
+    await page.getByText('Remove…').click()
+    await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click()
+    await page.getByText('back-door').waitFor()
+    await page.getByRole('button', { name: 'Revoke' }).click()
+    await page.getByRole('dialog').getByRole('button', { name: 'Revoke' }).click()
+    await page.getByText('Left by former admins').waitFor({ state: 'detached' })
+  } finally {
+    await browser.close()
+    await server.stop()
+  }
+})

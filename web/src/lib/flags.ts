@@ -34,6 +34,7 @@ export interface FlagRule {
 export interface FlagSettings {
   description?: string
   disabled?: boolean
+  serverOnly?: boolean
   variants?: FlagVariant[]
   default?: string
   rules?: FlagRule[]
@@ -80,12 +81,22 @@ export const saveFlag = (name: string, settings: FlagSettings, index?: number): 
 export const settingsOf = ({
   description,
   disabled,
+  serverOnly,
   variants,
   default: standard,
   rules,
   requires,
   stopOn,
-}: FlagSettings): FlagSettings => ({ description, disabled, variants, default: standard, rules, requires, stopOn })
+}: FlagSettings): FlagSettings => ({
+  description,
+  disabled,
+  serverOnly,
+  variants,
+  default: standard,
+  rules,
+  requires,
+  stopOn,
+})
 
 // variantNames returns the names of the variants, the default one last.
 export const variantNames = ({ variants }: FlagSettings): string[] => variants?.map((v) => v.name) ?? ['on', 'off']

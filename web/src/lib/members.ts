@@ -31,6 +31,15 @@ export interface Invitation {
   token?: string // only when it was just created
 }
 
+// LeftBehind is a key or a public link whose creator is no longer an admin.
+export interface LeftBehind {
+  kind: string // such as "admin key" or "public link"
+  name: string
+  project?: string // if it is another one
+  path: string // in that project; DELETE revokes it
+  by?: string // name of the creator, unless the account was deleted
+}
+
 export const memberRoles: { value: MemberRole; label: string; about: string }[] = [
   { value: 'viewer', label: t('Viewer'), about: 'Sees dashboards and runs queries.' },
   { value: 'analyst', label: t('Analyst'), about: 'Also changes dashboards, saved queries, alerts and reports.' },

@@ -12,13 +12,19 @@
     roleLabel,
     type CustomRole,
     type Invitation,
+    type LeftBehind,
     type Member,
     type MemberRole,
   } from '../lib/members'
   import { hashFor, navigate } from '../lib/router.svelte'
   import { adminOnly, copyText, isAdmin, loadSession, notify, shared } from '../lib/state.svelte'
 
-  const list = new Loader<{ members: Member[]; invitations: Invitation[]; roles: CustomRole[] }>()
+  const list = new Loader<{
+    members: Member[]
+    invitations: Invitation[]
+    roles: CustomRole[]
+    left_behind: LeftBehind[]
+  }>()
   const load = () => (isAdmin() ? list.run((signal) => get('api/members', signal)) : undefined)
   void load()
 
@@ -111,6 +117,11 @@
     { label: 'Delete…', onclick: () => (deletedRole = of) },
   ]
 
+  let revoked = $state.raw<LeftBehind>()
+  const kindOf = ({ kind }: LeftBehind): string =>
+    kind === 'public link' ? t('Public link') : t('Key') + ': ' + kind.split(' ')[0]
+  const pathOf = ({ project, path }: LeftBehind): string => (project ? `p/${project}${path}` : path.slice(1))
+
   const nameOf = (member: Member): string => member.name || member.email
 </script>
 
@@ -171,6 +182,21 @@
   {#if !isAdmin()}
     <p class="note">{adminOnly}.</p>
   {:else if !isFirst}
+    {#if list.value?.left_behind.length}
+      <Card title="Left by former admins" hint="These keys and public links still work. Revoke or replace them.">
+        <ul class="plain stack">
+          {#each list.value.left_behind as left (pathOf(left))}
+            <li class="row apart">
+              <span>
+                <b>{left.name}</b>
+                <span class="small soft">{[kindOf(left), left.project, left.by].filter(Boolean).join(' · ')}</span>
+              </span>
+              <button class="button small" onclick={() => (revoked = left)}>Revoke</button>
+            </li>
+          {/each}
+        </ul>
+      </Card>
+    {/if}
     <section class="card" aria-label="Members">
       <ErrorMessage error={list.error} />
       <table>
@@ -313,6 +339,20 @@
     onclose={() => (changed = undefined)}
   >
     {@render roles()}
+  </FormDialog>
+{/if}
+{#if revoked}
+  {@const left = revoked}
+  <FormDialog
+    title={left.name}
+    action="Revoke"
+    onsubmit={async () => {
+      await send('DELETE', pathOf(left))
+      await load()
+    }}
+    onclose={() => (revoked = undefined)}
+  >
+    <p>It stops working at once, for everybody who uses it.</p>
   </FormDialog>
 {/if}
 {#if removed}

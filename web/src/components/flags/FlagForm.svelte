@@ -131,6 +131,10 @@
       </select>
     {:else}<b>off</b>{/if}
   </label>
+  <label>
+    <input type="checkbox" bind:checked={settings.serverOnly} />
+    Server-side only: public write keys cannot read this flag
+  </label>
   {#if alerts.value?.length}
     <fieldset class="row">
       <legend class="small soft">Disable it when one of these alerts fires</legend>

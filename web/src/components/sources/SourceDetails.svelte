@@ -64,7 +64,7 @@
     {/if}
     <Snippets writeKey={writeKey ?? 'WRITE_KEY'} />
   </Card>
-  <Card title="Write keys" hint="A write key can only send events, so it can be public in websites and apps.">
+  <Card title="Write keys" hint="A write key sends events and reads flags. It can be public in websites and apps.">
     <ErrorMessage error={error ?? keys.error} />
     {#if !isAdmin()}
       <p class="soft">{adminOnly}.</p>
