@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"spoor/engine/objstore"
+	"spoor/engine/query"
 	"spoor/server"
 	"spoor/server/analytics/queries"
 	"spoor/server/archive"
@@ -25,7 +26,7 @@ func TestTheAPICreatesAndCancelsArchiveExports(t *testing.T) {
 	var x *exports.Exports
 	var n *testNode
 	n = start(t, server.Options{Archive: archive.New(store, nil, archive.Options{Dir: filepath.Join(t.TempDir(), "shop")})}, func(l *testLog) {
-		x = exports.New(store, storeOver(l), export.NewEvents(queries.NewRunner(storeOver(l))), exports.Options{Mine: func() bool { return true }, Dir: filepath.Join(t.TempDir(), "exports"), Now: now})
+		x = exports.New(store, storeOver(l), export.NewEvents(queries.NewRunner(storeOver(l), query.DefaultLimits())), exports.Options{Mine: func() bool { return true }, Dir: filepath.Join(t.TempDir(), "exports"), Now: now})
 	})
 	require.Equal(t, "no_raw_tier", n.do("GET", "/api/exports", nil).errorCode(t), "it was started without")
 	n = startOver(t, n, server.Options{Archive: archive.New(store, nil, archive.Options{Dir: filepath.Join(t.TempDir(), "shop")}), Exports: x})
@@ -85,7 +86,7 @@ func TestTheServerIsTheCatalogOfTheIcebergTable(t *testing.T) {
 		Now: func() time.Time { return now().AddDate(0, 1, 0) },
 	}
 	n := start(t, server.Options{}, func(l *testLog) {
-		writer = archive.New(store, export.NewEvents(queries.NewRunner(storeOver(l))), options)
+		writer = archive.New(store, export.NewEvents(queries.NewRunner(storeOver(l), query.DefaultLimits())), options)
 	})
 	n = startOver(t, n, server.Options{Archive: writer})
 	const table = "/iceberg/v1/namespaces/spoor/tables/events"
