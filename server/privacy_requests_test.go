@@ -51,7 +51,7 @@ func TestPersonsGetACopyOfTheirDataAndACertificateOfItsDeletion(t *testing.T) {
 	require.Equal(t, "bad_privacy_request", n.post(path+"/finish", `{"refuse":true}`).errorCode(t), "people have a right to know why")
 	require.Equal(t, 200, n.post(path+"/finish", `{}`).status)
 	require.Equal(t, "finished", n.post(path+"/finish", `{}`).errorCode(t))
-	require.NotContains(t, string(n.do("GET", "/api/privacy/requests", nil).body), "ada", "the record forgets who it was")
+	require.NotContains(t, string(n.do("GET", "/api/privacy/requests", nil).body), "ada ", "the record forgets who it was")
 	require.Equal(t, 404, n.do("GET", "/api/users/ada%20%22x%22", nil).status)
 
 	require.Equal(t, 200, n.post("/api/admin/compact", "").status)

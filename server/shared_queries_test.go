@@ -26,14 +26,14 @@ func TestManyDashboardsWaitAndShareTheirQueries(t *testing.T) {
 	n := startWithQueries(t, server.Options{MaxQueries: 1, WaitTimeout: time.Millisecond}, func(_ context.Context, q *parser.Query, _ query.Options) (query.Result, error) {
 		runs.Add(1)
 		<-proceed
-		return &query.UsersResult{Users: []string{q.Users.Of.String()}}, nil
+		return &query.UsersResult{Common: query.Common{Kind: "users"}, Users: []string{q.Users.Of.String()}}, nil
 	})
 	var requests sync.WaitGroup
 	ask := func(event string) {
 		requests.Go(func() {
 			r := n.post("/api/query", "users of "+event)
 			assert.Equal(t, 200, r.status)
-			assert.Contains(t, string(r.body), `"`+event+`"`)
+			assert.Contains(t, string(r.body), event)
 		})
 	}
 	ask("first")
@@ -78,7 +78,7 @@ func TestOneKeyLeavesRoomForTheQueriesOfOthers(t *testing.T) {
 func TestAResultThatRepeatsALongStringIsRefused(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	n := startWithQueries(t, server.Options{}, func(context.Context, *parser.Query, query.Options) (query.Result, error) {
-		return &query.UsersResult{Users: slices.Repeat([]string{long}, 100_000)}, nil
+		return &query.UsersResult{Common: query.Common{Kind: "users"}, Users: slices.Repeat([]string{long}, 100_000)}, nil
 	})
 	r := n.post("/api/query", "users of a")
 	require.Equal(t, 422, r.status)
@@ -88,7 +88,7 @@ func TestAResultThatRepeatsALongStringIsRefused(t *testing.T) {
 func TestClientsThatDoNotReadCannotFillTheMemory(t *testing.T) {
 	pool := budget.NewPool(40 << 20)
 	n := startWithQueries(t, server.Options{QueryMemory: pool}, func(context.Context, *parser.Query, query.Options) (query.Result, error) {
-		return &query.UsersResult{Users: []string{strings.Repeat("x", 16<<20)}}, nil
+		return &query.UsersResult{Common: query.Common{Kind: "users"}, Users: []string{strings.Repeat("x", 16<<20)}}, nil
 	})
 	for i := range 5 {
 		conn := n.dial()

@@ -37,6 +37,10 @@ func TestFault_HostileKeysHurtNobodyElse(t *testing.T) {
 	out, err := exec.Command(binary, "demo", "--server", p.url(), "--key", hostileAdminKey, "--events", "100000", "--json").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 
+	status, _, err := (&caller{p.client, p.url(), hostileAdminKey}).post(t.Context(), "/api/admin/compact", "")
+	require.NoError(t, err)
+	require.Equal(t, http.StatusOK, status)
+
 	good := &goodClient{writer: newCaller(t, p, "write", "good"), reader: newCaller(t, p, "read", "")}
 	usual := good.run(t, min(length/3, time.Minute))
 
@@ -121,17 +125,23 @@ type outcomes struct {
 }
 
 func (o *outcomes) attack(ctx context.Context, t *testing.T, name string, c *caller, next func() (path, body string)) {
-	for {
+	for n := 1; ; n++ {
 		path, body := next()
+		patience := time.Minute
+		if name == "queries" && n%20 != 0 { // otherwise, the few that run into the time limit would fill the run
+			patience = 4 * time.Second
+		}
 		began := time.Now()
-		status, response, err := c.post(ctx, path, body)
+		request, cancel := context.WithTimeout(ctx, patience)
+		status, response, err := c.post(request, path, body)
+		cancel()
 		if ctx.Err() != nil {
 			return
 		}
 		var failure struct{ Error struct{ Code string } }
 		_ = json.Unmarshal(response, &failure)
 		outcome := fmt.Sprintf("%s: %d %s", name, status, failure.Error.Code)
-		if err != nil { // the server may close a connection without reading a body that it refuses
+		if err != nil { // canceled, or the server has not read a body that it refuses
 			outcome = name + ": no response"
 			time.Sleep(100 * time.Millisecond)
 		}
