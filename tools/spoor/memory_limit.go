@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"log/slog"
+	"math"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
@@ -77,17 +78,21 @@ func availableMemory() (bytes int64, isHard bool) {
 // The IDs of persons and the filters of eventIds grow with the data. If they fill the heap, the server would collect garbage all the
 // time. So unless the kernel would kill it, it takes more, and warns.
 func (p memoryPlan) enforce(queries *budget.Pool, log *slog.Logger, keepsRuntimeLimit bool) (stop func()) {
-	const interval, warnEvery = 20 * time.Millisecond, 10 * time.Minute
+	const interval, keptFor, warnEvery = 20 * time.Millisecond, 5 * time.Second, 10 * time.Minute
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-		var warned time.Time
+		var warned, measured time.Time
+		var kept, least int64 // what stays in use throughout keptFor is not that of a request
 		for limit := int64(0); ; {
 			metrics.Read(sample)
 			live := int64(sample[0].Value.Uint64())
 			queries.Watch(live, p.heap-p.heap/8)
-			kept := live - queries.Stats().Used
+			least = min(least, live-queries.Stats().Used)
+			if time.Since(measured) > keptFor {
+				kept, least, measured = least, math.MaxInt64, time.Now()
+			}
 			if next := p.heapLimit(kept); next != limit && !keepsRuntimeLimit {
 				limit = next
 				debug.SetMemoryLimit(limit)
@@ -107,7 +112,7 @@ func (p memoryPlan) enforce(queries *budget.Pool, log *slog.Logger, keepsRuntime
 	}
 }
 
-// heapLimit returns the limit of the runtime if so many bytes are in use apart from queries.
+// heapLimit returns the limit of the runtime if so many bytes stay in use apart from queries.
 func (p memoryPlan) heapLimit(kept int64) int64 {
 	if p.isHard {
 		return p.heap

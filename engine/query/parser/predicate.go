@@ -242,7 +242,7 @@ func (p *parser) match(f Field, op MatchOp) Expr {
 	if e.IgnoreCase {
 		expression = "(?i)" + expression
 	}
-	re, steps, err := compile(expression)
+	re, steps, err := CompileRegexp(expression)
 	if err != nil {
 		reason := strings.TrimPrefix(err.Error(), "error parsing regexp: ")
 		p.fail(t.at, CodeValue, "RE2 syntax has no look-around and no backreferences",
@@ -300,9 +300,9 @@ func (e *Match) foldCase() {
 	e.Regexp = regexp.MustCompile("(?i)" + expression)
 }
 
-// compile is regexp.Compile with a bound on the program: a short text can
+// CompileRegexp is regexp.Compile with a bound on the program: a short text can
 // stand for a long one by its repetitions, and a match takes time by its length.
-func compile(text string) (re *regexp.Regexp, steps int, err error) {
+func CompileRegexp(text string) (re *regexp.Regexp, steps int, err error) {
 	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
 		return nil, 0, err

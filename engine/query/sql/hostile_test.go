@@ -165,3 +165,23 @@ func TestStatementsShareTheMemoryOfASmallServer(t *testing.T) {
 	release()
 	require.Zero(t, pool.Stats().Used)
 }
+
+func TestFunctionsInGoHaveBounds(t *testing.T) {
+	e := sql.New(shop(t), sql.LimitsFor(budget.NewPool(128<<20)))
+	const long, count = "hex(zeroblob(500000))", "with recursive c(x) as (select 1 union all select x + 1 from c limit 500) "
+	for text, says := range map[string]string{
+		count + "select mode(x || " + long + ") from c":                 "more than",
+		"select regexp_replace(hex(zeroblob(5000)), '0', " + long + ")": "too long",
+		"select regexp_count(" + long + ", '')":                         "matches more than",
+		"select " + long + " regexp '(0{100}1){9}'":                     "too long for this",
+		"select 'a' regexp '(' || hex(zeroblob(400)) || '){1000}'":      "steps",
+	} {
+		_, err := e.Run(t.Context(), text, "")
+		require.ErrorContains(t, err, says, text)
+	}
+	result, err := e.Run(t.Context(), count+`select count(m), regexp_replace('a1b22', '(\d+)', '<$1>'), regexp_replace('a1b2', '\d', '', 1, 2), regexp_count('é1b2', '\d', 3),
+		regexp_substr('a1b22', '([a-z])(\d+)', 1, 2, 2), regexp_instr('a1b2', '\d', 3), (select mode(column1) from (values ('b'), (2.0), (2), ('b'), (null), (null), (null)))
+		from (select length(mode(x || `+long+`)) m from c group by x)`, "")
+	require.NoError(t, err, "each group gives its memory back")
+	require.Equal(t, []any{int64(500), "a<1>b<22>", "a1b", int64(1), "22", int64(4), int64(2)}, result.Rows[0])
+}

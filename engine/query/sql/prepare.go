@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	sqlite3 "github.com/ncruces/go-sqlite3"
-	"github.com/ncruces/go-sqlite3/ext/regexp"
 	"github.com/ncruces/go-sqlite3/ext/stats"
 
 	"spoor/engine/query"
@@ -200,7 +199,7 @@ func setUp(db *sqlite3.Conn, c *catalog, more func(*sqlite3.Conn) error) error {
 		db.CreateCollation(timeCollation, compareTimes),
 		addTimeFunctions(db),
 		stats.Register(db),
-		regexp.Register(db),
+		addBoundedFunctions(db, c.data),
 		addTable(db, "events", events, c.events, len(eventFields)),
 		addTable(db, "persons", persons, c.persons, len(personFields)),
 		addTable(db, "sessions", sessions, sessionFields, len(sessionFields)),
