@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"spoor/engine/audit"
+	"spoor/engine/deadletter"
 	"spoor/engine/erasure"
 	"spoor/engine/event"
 	"spoor/engine/person"
@@ -58,7 +60,7 @@ import (
 //	entryDelete            |  5 | string kind | string name |                  deletes a document
 //	entryErase             |  9 | JSON of an erasure.Request |             deletes data, see package erasure; with a version: since version 3
 //	entryRetention         | 10 | JSON of a retentionChange |              expires events; with lengthen: since version 4
-//	entryDeadLetters       | 16 | see deadletter.Append |                  stores dead letters
+//	entryDeadLetters       | 16 | see deadletter.Append |                  stores dead letters; with fair bounds: since version 9, like the next
 //	entryRemoveDeadLetters | 17 | see deadletter.AppendBounds |            deletes dead letters
 //	entryHash              | 18 |                                          requests a hash of the state before it
 //	entryRefuse            | 19 | see person.AppendRefusedIDs |            rejects the deleted ids of another store; since version 2
@@ -66,6 +68,8 @@ import (
 //	entryAssign            | 21 | see person.AppendIdentifyCall |          sets traits that persons do not have yet; since version 6
 //	entryIf                | 22 | uvarint version | entryPut or entryDelete |  applies that entry if its document has the version; since version 7
 //	entryGuarded           | 23 | uvarint n | n strings | entry |          applies events or identify calls under a person.Guard; since version 8
+//	entryQuota             | 24 | see person.AppendQuota | entry |         applies identify calls, which may be guarded, under a person.Quota; since version 9
+//	entryDeleteTraits      | 25 | JSON of a person.TraitFilter |           deletes values of traits; since version 9
 //
 // A string is a uvarint length and its bytes.
 const (
@@ -86,6 +90,8 @@ const (
 	entryAssign            byte = 21
 	entryIf                byte = 22
 	entryGuarded           byte = 23
+	entryQuota             byte = 24
+	entryDeleteTraits      byte = 25
 )
 
 // Versions of log entries that this program supports. A new type of entry, or a changed meaning of
@@ -93,7 +99,7 @@ const (
 // so a new feature becomes available when the last node is upgraded.
 const (
 	MinEntryVersion = 1
-	MaxEntryVersion = 8
+	MaxEntryVersion = 9
 )
 
 // EntryVersion returns the version of an entry. Unknown entries have a higher version than all
@@ -118,8 +124,12 @@ func EntryVersion(entry []byte) uint32 {
 			return 1
 		}
 		return 4
-	case entryEvents, entryIdentify, entryPut, entryDelete, entryIdentifies, entryDeadLetters,
-		entryRemoveDeadLetters, entryHash:
+	case entryDeadLetters, entryRemoveDeadLetters:
+		if deadletter.HasFairBounds(entry[1:]) {
+			return 9
+		}
+		return 1
+	case entryEvents, entryIdentify, entryPut, entryDelete, entryIdentifies, entryHash:
 		return 1
 	case entryRefuse:
 		return 2
@@ -138,6 +148,8 @@ func EntryVersion(entry []byte) uint32 {
 		return 7
 	case entryGuarded:
 		return 8
+	case entryQuota, entryDeleteTraits:
+		return 9
 	}
 	return MaxEntryVersion + 1
 }
@@ -169,6 +181,21 @@ func cutGuard(entry []byte) (rest []byte, g *person.Guard) {
 		return nil, nil
 	}
 	return r.Rest(), g
+}
+
+// AppendQuota appends the beginning of an entry under a quota. An IdentifyEntry or AssignEntry must follow, with or without a guard.
+func AppendQuota(dst []byte, q *person.Quota) []byte {
+	return person.AppendQuota(append(dst, entryQuota), q)
+}
+
+// cutQuota is like cutGuard.
+func cutQuota(entry []byte) (rest []byte, q *person.Quota) {
+	if len(entry) == 0 || entry[0] != entryQuota {
+		return entry, nil
+	}
+	r := encoding.NewLane(entry[1:])
+	q = person.ReadQuota(r)
+	return r.Rest(), q
 }
 
 // EventsEntry appends the log entry that stores a batch to dst.
@@ -251,13 +278,14 @@ const (
 // Result is the result of a log entry. Which fields are set depends on the type of the entry. Entries
 // that were applied before have none.
 type Result struct {
-	Events      *EventsResult    // of events
-	Identify    []IdentifyResult // of each identify call
-	Erasure     *erasure.Record  // of a deletion
-	DeadLetters int              // stored or removed
-	Found       bool             // whether a document that was to be deleted existed
-	Changed     bool             // whether the retention has changed
-	Err         error            // why the entry had no effect
+	Events      *EventsResult     // of events
+	Identify    []IdentifyResult  // of each identify call
+	Erasure     *erasure.Record   // of a deletion
+	Traits      person.TraitCount // that were deleted
+	DeadLetters int               // stored or removed
+	Found       bool              // whether a document that was to be deleted existed
+	Changed     bool              // whether the retention has changed
+	Err         error             // why the entry had no effect
 }
 
 // Apply applies a log entry. Entries must come in log order; entries that were already applied are
@@ -285,6 +313,7 @@ func (db *DB) Apply(index uint64, data []byte) Result {
 }
 
 func (db *DB) apply(index uint64, data []byte) (Result, error) {
+	data, quota := cutQuota(data)
 	data, guard := cutGuard(data)
 	if len(data) == 0 {
 		return Result{}, fmt.Errorf("%w: it is empty", ErrEntry)
@@ -315,8 +344,8 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 				calls[i].Time = person.AssignmentTime(index, i)
 			}
 		}
-		result, err := db.addPersons(index, len(calls), func() (Result, error) { return db.applyIdentify(index, guard, calls), nil })
-		if db.state().traits.Waiting() >= maxWaitingTraits {
+		result, err := db.addPersons(index, len(calls), func() (Result, error) { return db.applyIdentify(index, guard, quota, calls), nil })
+		if db.state().traits.Waiting() >= db.maxWaiting() {
 			db.checkpointSoon()
 		}
 		return result, err
@@ -337,6 +366,8 @@ func (db *DB) apply(index uint64, data []byte) (Result, error) {
 		// set it after the change, so that a flush that clears it includes the change
 		db.saved.documentsChanged.Store(true)
 		return result, nil
+	case entryDeleteTraits:
+		return db.applyDeleteTraits(index, body)
 	case entryIf:
 		return db.applyIf(index, body)
 	case entryErase:
@@ -611,10 +642,10 @@ func (db *DB) awaitMemory() {
 	defer db.mem.Unlock()
 	for db.run.ctx.Err() == nil && db.broken() == nil &&
 		(db.mem.closed > db.opts.MemoryBytes/4 || db.compactions.running.Load() && db.files.level0() > maxLevel0) {
-		db.flushes.blocked.Store(true)
+		db.flushes.blockedSince.CompareAndSwap(nil, new(time.Now())) // for display only
 		db.mem.room.Wait()
 	}
-	db.flushes.blocked.Store(false)
+	db.flushes.blockedSince.Store(nil)
 }
 
 // checkpointSoon starts a flush, which also saves the other stores, unless one is pending.
@@ -654,6 +685,7 @@ func (db *DB) wake() {
 // EntryStrings calls f with every decoded string of a log entry, including numbers in their written
 // form.
 func EntryStrings(data []byte, f func(where string, str []byte)) error {
+	data, _ = cutQuota(data)
 	data, guard := cutGuard(data)
 	if guard != nil {
 		f("shared accounts", AppendGuard(nil, guard))

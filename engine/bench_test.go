@@ -18,7 +18,7 @@ func BenchmarkWhatChangesInPlace(b *testing.B) {
 	t.At(1)
 	for i := range persons {
 		p, _, _ := x.Observe(nil, fmt.Appendf(nil, "user-%d", i), nil)
-		t.Set(p, 1, i, []event.Leaf{{Path: "plan", Kind: batch.KindString, Text: []byte("pro")}})
+		t.Set(nil, p, 1, i, []event.Leaf{{Path: "plan", Kind: batch.KindString, Text: []byte("pro")}})
 	}
 	x.Unlock()
 	b.Run("persons", func(b *testing.B) {

@@ -195,7 +195,7 @@ func (f *file) personsOf(d *dayRows) error {
 // days describes a file for the compaction policy, without persons.
 func (f *file) days() *compactionFile {
 	f.shape.once.Do(func() {
-		f.shape.compactionFile = compactionFile{Level: f.meta.Level, Bytes: f.meta.weight()}
+		f.shape.compactionFile = compactionFile{Level: f.meta.Level, Bytes: f.weight(), Shared: f.r.SharedColumns()}
 		f.r.Days(func(day int32, sections []segment.Section) {
 			rows := 0
 			for i := range sections {
@@ -222,7 +222,7 @@ func (db *DB) needsRewrite(files []*file) ([]*file, error) {
 				return nil, err
 			}
 			if touched {
-				return overlapping(files, n)
+				return overlapping(files, n, db.mergeLimits())
 			}
 		}
 	}
@@ -230,7 +230,7 @@ func (db *DB) needsRewrite(files []*file) ([]*file, error) {
 }
 
 // overlapping returns the level-1 files that the rows of file n may belong to.
-func overlapping(files []*file, n int) (picked []*file, err error) {
+func overlapping(files []*file, n int, l compactionLimits) (picked []*file, err error) {
 	if files[n].meta.Level == 0 {
 		return files[n : n+1], nil
 	}
@@ -238,7 +238,11 @@ func overlapping(files []*file, n int) (picked []*file, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, i := range Overlapping(of, n) {
+	all := Overlapping(of, n)
+	if tooManyShared(of, all, l) {
+		return files[n : n+1], nil
+	}
+	for _, i := range all {
 		picked = append(picked, files[i])
 	}
 	return picked, nil
@@ -373,7 +377,7 @@ func (m *merging) write(ctx context.Context) (added []*file, err error) {
 			for _, d := range f.days().Days {
 				if g.Min <= d.Day && d.Day <= g.Max {
 					rows += d.Rows
-					weight += float64(f.meta.weight()) * float64(d.Rows) / float64(max(f.meta.Rows, 1))
+					weight += float64(f.weight()) * float64(d.Rows) / float64(max(f.meta.Rows, 1))
 					share += float64(f.meta.Bytes) * float64(d.Rows) / float64(max(f.meta.Rows, 1))
 				}
 			}

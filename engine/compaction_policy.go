@@ -42,9 +42,10 @@ const (
 
 // compactionFile is a segment. Files are sorted by arrival, oldest first, with level 0 last.
 type compactionFile struct {
-	Level int
-	Bytes int64     // see fileMeta.weight
-	Days  []dayRows // ascending
+	Level  int
+	Bytes  int64     // see file.weight
+	Shared int       // number of shared columns
+	Days   []dayRows // ascending
 }
 
 // dayRows describes the rows of a UTC day in a file. All persons are between First and Last. If all
@@ -195,7 +196,7 @@ func pickOverlapping(files []compactionFile, limit int, l compactionLimits, all 
 			continue
 		}
 		large := tooLarge(files, of, day, l)
-		cut := all && (l.Whole || worthCutting(files, of, day))
+		cut := all && (l.Whole || worthCutting(files, of, day)) && !tooManyShared(files, groupOverlapping(files, of, holders), l)
 		if large && cut {
 			return groupOverlapping(files, of, holders)
 		}
@@ -240,6 +241,16 @@ func tooLarge(files []compactionFile, holders []int, day int32, l compactionLimi
 		}
 	}
 	return p.rows[day] > l.Rows
+}
+
+// tooManyShared reports whether the shared columns of some files do not fit into a merge. Splitting by person is no remedy: each part
+// reads them for whole sections.
+func tooManyShared(files []compactionFile, picked []int, l compactionLimits) bool {
+	bytes := int64(0)
+	for _, i := range picked {
+		bytes += sharedBytes * int64(files[i].Shared)
+	}
+	return len(picked) > 1 && bytes > l.Bytes
 }
 
 // worthCutting reports whether a day has enough unsplit rows to rewrite all of it: a quarter of the

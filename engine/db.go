@@ -180,10 +180,10 @@ type savedFiles struct {
 
 // flushes is the state of writing memtables to segments, one flush at a time.
 type flushes struct {
-	mu       sync.Mutex
-	wake     chan struct{}
-	blocked  atomic.Bool // whether Apply waits in awaitMemory
-	diskFull atomic.Bool // whether the last flush ran out of disk space
+	mu           sync.Mutex
+	wake         chan struct{}
+	blockedSince atomic.Pointer[time.Time] // nil unless Apply waits in awaitMemory
+	diskFull     atomic.Bool               // whether the last flush ran out of disk space
 }
 
 // compactions is the state of merging segments, one merge at a time.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -229,13 +230,32 @@ func (db *DB) writeFile(inputs []rowSource, view *person.GraphSnapshot, level in
 	erased uint64,
 ) (*file, error) {
 	name, built, err := db.writeSegment(func(w io.Writer) (builtSegment, error) {
-		return buildSegment(w, inputs, db.state().identity, view, meta)
+		return buildSegment(stoppable{db.run.ctx, w}, inputs, db.state().identity, view, meta)
 	})
 	if err != nil || built.rows == 0 {
 		return nil, err
 	}
 	fm := fileMeta{Name: name, Level: level, Bytes: built.bytes, LongStrings: built.longStrings, First: meta.FirstIndex, Last: meta.LastIndex, Erased: erased}
 	return db.openWritten(fm)
+}
+
+// stoppable fails as soon as its context ends, so that Close does not wait for a long flush or merge.
+type stoppable struct {
+	ctx context.Context
+	w   io.Writer
+}
+
+func (s stoppable) Write(b []byte) (int, error) {
+	if err := s.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return s.w.Write(b)
+}
+
+// weight is fileMeta.weight with the memory that a merge needs for many sections and names.
+func (f *file) weight() int64 {
+	return f.meta.weight() + sectionBytes*int64(len(f.r.Sections())) + columnBytes*int64(len(f.r.Paths())) +
+		sharedBytes*int64(f.r.SharedColumns())
 }
 
 // writeSegment durably writes a segment under a new name. It leaves no file if there are no rows.

@@ -81,7 +81,7 @@ func (db *DB) closed(done int) (tables []*memtable, covered uint64) {
 	return slices.Clone(db.mem.flushing[done:n]), covered
 }
 
-// flushError makes a failed flush fatal, except for a full disk: the events are still in the log
+// flushError makes a failed flush fatal, except for a full disk and Close: the events are still in the log
 // and in memory, and the next flush tries again.
 func (db *DB) flushError(err error) error {
 	full := errors.Is(err, syscall.ENOSPC)
@@ -90,7 +90,7 @@ func (db *DB) flushError(err error) error {
 		return nil
 	}
 	err = fmt.Errorf("flush: %w", err)
-	if !full {
+	if !full && !errors.Is(err, context.Canceled) {
 		db.fatal(err)
 	}
 	return err
@@ -98,7 +98,31 @@ func (db *DB) flushError(err error) error {
 
 // DiskFull reports whether Apply is blocked until a flush frees memory, but the disk has no space
 // for the flush. New proposals would be blocked, too.
-func (db *DB) DiskFull() bool { return db.flushes.blocked.Load() && db.flushes.diskFull.Load() }
+func (db *DB) DiskFull() bool {
+	return db.flushes.blockedSince.Load() != nil && db.flushes.diskFull.Load()
+}
+
+// IsBehind reports whether flushes or merges lag so much that Apply will soon have to wait for them.
+func (db *DB) IsBehind() bool {
+	if db.opts.ManualCompaction {
+		return false
+	}
+	if max(db.state().deadLetters.Waiting(), db.state().traits.Waiting()) >= 2*db.maxWaiting() {
+		return true
+	}
+	db.mem.RLock()
+	defer db.mem.RUnlock()
+	return db.mem.closed > 0 && db.mem.closed+db.mem.active.bytes > db.opts.MemoryBytes*3/16 ||
+		db.compactions.running.Load() && db.files.level0() > maxLevel0/2
+}
+
+// Stalled returns how long Apply has been waiting for a flush or merge, or 0.
+func (db *DB) Stalled() time.Duration {
+	if since := db.flushes.blockedSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
+}
 
 // flushTables writes memtables as a segment and commits it. Without memtables it only writes the
 // manifest. The caller holds flushes.mu.

@@ -3,6 +3,8 @@ package engine
 import (
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"spoor/index"
 	"spoor/segment"
 	"spoor/segment/batch"
@@ -14,14 +16,16 @@ import (
 type memtable struct {
 	stored []*part // with the rows, in order of arrival
 	pieces pieces
-	rows   int
-	bytes  int64
-	first  uint64 // log indexes of the first and last batch
-	last   uint64
-	parts  []*part // whose ids are in ids, by number
-	ids    *index.IDTable
-	starts []uint32 // of these parts: the number of its first row in ids
-	total  uint32   // number of rows in starts, including skipped ones
+	// sections has a hash of each day and event name.
+	sections map[uint64]struct{}
+	rows     int
+	bytes    int64
+	first    uint64 // log indexes of the first and last batch
+	last     uint64
+	parts    []*part // whose ids are in ids, by number
+	ids      *index.IDTable
+	starts   []uint32 // of these parts: the number of its first row in ids
+	total    uint32   // number of rows in starts, including skipped ones
 	// apart is set after a deletion rule for the rows so far was applied. It does not apply to
 	// later ones, see writeTables.
 	apart bool
@@ -48,7 +52,7 @@ type part struct {
 }
 
 func newMemtable() *memtable {
-	return &memtable{ids: index.NewIDTable(1 << 12)}
+	return &memtable{ids: index.NewIDTable(1 << 12), sections: map[uint64]struct{}{}}
 }
 
 // add appends a part whose ids are already in m.ids.
@@ -59,7 +63,27 @@ func (m *memtable) add(p *part, logIndex uint64) {
 	m.last = logIndex
 	m.stored = append(m.stored, p)
 	m.rows += p.rows
-	m.bytes += batchBytes(p.b) + int64(12*p.b.N)
+	m.bytes += batchBytes(p.b) + int64(12*p.b.N) + sectionBytes*int64(m.addSections(p.b))
+}
+
+// Approximate memory, beyond the values, while a segment is built.
+const (
+	sectionBytes = 1024 // for a section
+	columnBytes  = 256  // for a path
+	sharedBytes  = 64   // for a shared column
+)
+
+// addSections returns how many sections a batch adds to the memtable.
+func (m *memtable) addSections(b *batch.Batch) int {
+	before := len(m.sections)
+	lastDay := make([]uint32, b.Names.Dict.Len()+1) // by name; shifted, so that 0 is no day
+	for row, name := range b.Names.Row {
+		if day := uint32(segment.Day(b.Times[row])) ^ 1<<31; day != lastDay[name] {
+			lastDay[name] = day
+			m.sections[xxhash.Sum64(b.Names.Dict.At(int(name-1)))+uint64(day)] = struct{}{}
+		}
+	}
+	return len(m.sections) - before
 }
 
 // addSegment appends rows that are in a segment.
@@ -128,7 +152,7 @@ func batchBytes(b *batch.Batch) int64 {
 	for i := range b.Columns {
 		c := &b.Columns[i]
 		n += int64(4*len(c.Rows) + 4*len(c.Codes) + len(c.Dict.Bytes) + 4*len(c.Dict.Off) + 8*len(c.Nums) +
-			8*len(c.Ints) + len(c.Bools) + 128)
+			8*len(c.Ints) + len(c.Bools) + len(c.Path) + 176)
 	}
 	return n
 }
@@ -181,4 +205,35 @@ func (db *DB) expired(b *batch.Batch, row int, last uint64) bool {
 // idForgotten reports whether the id of a row is forgotten.
 func (db *DB) idForgotten(b *batch.Batch, row int) bool {
 	return db.state().erasures.Load().Forgets(segment.Day(b.Times[row]), segment.Day(b.ReceivedAt))
+}
+
+// EachName calls event with the event names and their days, and path with the paths, of stored events, in no order and often more than once.
+// It includes those of deleted events that are still in a file. It reads no rows.
+func (db *DB) EachName(event func(name string, day int32), path func(name string)) {
+	db.mem.RLock()
+	parts := partsOf(append(slices.Clone(db.mem.flushing), db.mem.active))
+	v := db.files.acquire()
+	db.mem.RUnlock()
+	defer v.release()
+	for _, f := range v.files {
+		sections := f.r.Sections()
+		for i := range sections {
+			event(sections[i].Event(), sections[i].Day())
+		}
+		for _, p := range f.r.Paths() {
+			path(p)
+		}
+	}
+	for _, p := range parts {
+		if p.b == nil { // its rows were stored before
+			continue
+		}
+		for row, t := range p.b.Times {
+			name, _ := p.b.Names.At(row)
+			event(string(name), segment.Day(t))
+		}
+		for i := range p.b.Columns {
+			path(p.b.Columns[i].Path)
+		}
+	}
 }

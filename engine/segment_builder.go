@@ -23,11 +23,10 @@ type rowSource interface {
 	// columns lists the columns of the JSON.
 	columns() ([]columnKey, error)
 
+	// values appends the values of one of them, with their rows in the segment. Strings get their codes from d.
+	values(k columnKey, out *segment.Values, d *dictionary) error
+
 	// Each of these fills in one column; out is in segment order.
-	str(k columnKey, out []uint32, d *dictionary) error
-	flags(k columnKey, out []uint32) error // booleans and nulls, encoded as for segment.Writer
-	numbers(path string, out []float64) error
-	ints(path string, out []int64, has []bool) error
 	received(out []int64) error
 	refs(x *person.Graph, keys []uint64, users, anons []uint32) error
 	sources(out []uint32, d *dictionary) error
@@ -125,6 +124,7 @@ func buildSegment(w io.Writer, inputs []rowSource, x *person.Graph, view *person
 			return builtSegment{}, err
 		}
 	}
+	a.values = segment.Values{Rows: make([]uint32, 0, a.n), Bits: make([]uint64, 0, a.n)}
 	for _, k := range a.keys {
 		if err := a.column(k, a.holders[k]); err != nil {
 			return builtSegment{}, err
@@ -150,7 +150,7 @@ func inMemory(parts []*part, x *person.Graph) (*segment.Reader, error) {
 		paths = append(paths, k.path)
 	}
 	fill := func(w *segment.Writer, need segment.Need) error {
-		defer a.forget()
+		defer func() { a.values = segment.Values{} }() // the segment may never be asked for another column
 		return a.write(w, need)
 	}
 	return segment.NewInMemory(inMemoryName, a.layout, slices.Compact(paths), segment.Meta{IdentityIndex: view.Merges}, fill)
@@ -168,11 +168,8 @@ type segmentBuilder struct {
 	keys    []columnKey // of the columns of the JSON, sorted by path and kind
 	holders map[columnKey][]rowSource
 
-	w       *segment.Writer
-	codes   []uint32
-	nums    []float64
-	bigInts []int64
-	has     []bool
+	w      *segment.Writer
+	values segment.Values // of the current column
 
 	longStrings    int64 // see fileMeta
 	allLongStrings int64 // bytes, in all columns
@@ -252,14 +249,6 @@ func (a *segmentBuilder) write(w *segment.Writer, need segment.Need) error {
 	return nil
 }
 
-// forget frees the buffers, for a segment that may never be asked for another column.
-func (a *segmentBuilder) forget() {
-	a.codes = nil
-	a.nums = nil
-	a.bigInts = nil
-	a.has = nil
-}
-
 func (a *segmentBuilder) refs() error {
 	users, anons := make([]uint32, a.n), make([]uint32, a.n)
 	if err := a.each(func(in rowSource) error { return in.refs(a.x, a.layout.Keys, users, anons) }); err != nil {
@@ -273,7 +262,7 @@ func (a *segmentBuilder) refs() error {
 // strings writes a column that every row has.
 func (a *segmentBuilder) strs(read func(in rowSource, out []uint32, d *dictionary) error, write func(codes []uint32, strs *batch.Strings)) error {
 	d := newDictionary()
-	codes := a.noCodes()
+	codes := make([]uint32, a.n)
 	if err := a.each(func(in rowSource) error { return read(in, codes, d) }); err != nil {
 		return err
 	}
@@ -281,69 +270,27 @@ func (a *segmentBuilder) strs(read func(in rowSource, out []uint32, d *dictionar
 	return nil
 }
 
-// noCodes returns codes of rows without a value, until the next call.
-func (a *segmentBuilder) noCodes() []uint32 {
-	if a.codes == nil {
-		a.codes = make([]uint32, a.n)
-	}
-	clear(a.codes)
-	return a.codes
-}
-
 func (a *segmentBuilder) column(k columnKey, holders []rowSource) error {
-	switch {
-	case k.kind.HasBytes():
-		codes := a.noCodes()
-		d := newDictionary()
-		for _, in := range holders {
-			if err := in.str(k, codes, d); err != nil {
-				return err
-			}
-		}
-		a.allLongStrings += d.long
-		a.longStrings = max(a.longStrings, d.long, a.allLongStrings/2)
-		a.w.Text(k.path, k.kind, codes, &d.strs)
-	case k.kind == batch.KindBool || k.kind == batch.KindNull:
-		codes := a.noCodes()
-		for _, in := range holders {
-			if err := in.flags(k, codes); err != nil {
-				return err
-			}
-		}
-		if k.kind == batch.KindBool {
-			a.w.Bools(k.path, codes)
-		} else {
-			a.w.Nulls(k.path, codes)
-		}
-	case k.kind == batch.KindNumber:
-		if a.nums == nil {
-			a.nums = make([]float64, a.n)
-		}
-		for i := range a.nums {
-			a.nums[i] = math.NaN()
-		}
-		for _, in := range holders {
-			if err := in.numbers(k.path, a.nums); err != nil {
-				return err
-			}
-		}
-		a.w.Numbers(k.path, a.nums)
-	case k.kind == batch.KindInt:
-		if a.has == nil {
-			a.bigInts, a.has = make([]int64, a.n), make([]bool, a.n)
-		}
-		clear(a.bigInts)
-		clear(a.has)
-		for _, in := range holders {
-			if err := in.ints(k.path, a.bigInts, a.has); err != nil {
-				return err
-			}
-		}
-		a.w.Ints(k.path, a.bigInts, a.has)
-	default:
+	if k.kind < batch.KindString || k.kind > batch.KindJSON {
 		return fmt.Errorf("build segment: column %s has the unknown kind %d", k.path, k.kind)
 	}
-	return nil
+	a.values.Reset()
+	var d *dictionary
+	if k.kind.HasBytes() {
+		d = newDictionary()
+		a.values.Strings = &d.strs
+	}
+	for _, in := range holders {
+		if err := in.values(k, &a.values, d); err != nil {
+			return err
+		}
+	}
+	if d != nil {
+		a.allLongStrings += d.long
+		a.longStrings = max(a.longStrings, d.long, a.allLongStrings/2)
+	}
+	a.w.Column(k.path, k.kind, &a.values)
+	return a.w.Err()
 }
 
 // batchSource provides the rows of a part of the memtable.
@@ -352,7 +299,6 @@ type batchSource struct {
 	set  *rowSet
 	base int     // its first row in the set
 	pos  []int32 // by row of the batch: the position among the kept rows, -1 if skipped; nil if none is skipped
-	cols map[columnKey]*batch.Column
 }
 
 // newPartSource returns the source of a part of the memtable.
@@ -413,70 +359,42 @@ func (in *batchSource) out(row int) (uint32, bool) {
 func (in *batchSource) columns() ([]columnKey, error) {
 	cols := in.p.b.Columns
 	keys := make([]columnKey, len(cols))
-	in.cols = make(map[columnKey]*batch.Column, len(cols))
 	for i := range cols {
 		keys[i] = columnKey{cols[i].Path, cols[i].Kind}
-		in.cols[keys[i]] = &cols[i]
 	}
 	return keys, nil
 }
 
-func (in *batchSource) str(k columnKey, out []uint32, d *dictionary) error {
-	c := in.cols[k]
-	n := c.Len(in.p.b.N)
-	if c.Codes == nil {
-		for i := range n {
-			if row, ok := in.out(c.Row(i)); ok {
-				out[row] = d.code(c.Dict.At(i))
-			}
-		}
-		return nil
+func (in *batchSource) values(k columnKey, out *segment.Values, d *dictionary) error {
+	cols := in.p.b.Columns
+	c := &cols[sort.Search(len(cols), func(i int) bool { return k.compare(columnKey{cols[i].Path, cols[i].Kind}) <= 0 })]
+	var remap []uint32
+	if c.Codes != nil {
+		remap = make([]uint32, c.Dict.Len())
 	}
-	remap := make([]uint32, c.Dict.Len())
-	for i, code := range c.Codes[:n] {
-		row, ok := in.out(c.Row(i))
-		if !ok {
-			continue
-		}
-		if remap[code] == 0 {
-			remap[code] = d.code(c.Dict.At(int(code)))
-		}
-		out[row] = remap[code]
-	}
-	return nil
-}
-
-func (in *batchSource) flags(k columnKey, out []uint32) error {
-	c := in.cols[k]
 	for i := range c.Len(in.p.b.N) {
 		row, ok := in.out(c.Row(i))
 		if !ok {
 			continue
 		}
-		out[row] = 1
-		if k.kind == batch.KindBool && c.Bools[i] {
-			out[row] = 2
+		bits := uint64(1) // false or null
+		switch {
+		case d != nil && c.Codes != nil:
+			code := c.Codes[i]
+			if remap[code] == 0 {
+				remap[code] = d.code(c.Dict.At(int(code)))
+			}
+			bits = uint64(remap[code])
+		case d != nil:
+			bits = uint64(d.code(c.Dict.At(i)))
+		case k.kind == batch.KindNumber:
+			bits = math.Float64bits(c.Nums[i])
+		case k.kind == batch.KindInt:
+			bits = uint64(c.Ints[i])
+		case k.kind == batch.KindBool && c.Bools[i]:
+			bits = 2
 		}
-	}
-	return nil
-}
-
-func (in *batchSource) numbers(path string, out []float64) error {
-	c := in.cols[columnKey{path, batch.KindNumber}]
-	for i, v := range c.Nums {
-		if row, ok := in.out(c.Row(i)); ok {
-			out[row] = v
-		}
-	}
-	return nil
-}
-
-func (in *batchSource) ints(path string, out []int64, has []bool) error {
-	c := in.cols[columnKey{path, batch.KindInt}]
-	for i, v := range c.Ints {
-		if row, ok := in.out(c.Row(i)); ok {
-			out[row], has[row] = v, true
-		}
+		out.Add(row, bits)
 	}
 	return nil
 }

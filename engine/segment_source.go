@@ -26,7 +26,7 @@ type segmentSource struct {
 	base    int
 	take    []*taken
 	scratch segment.Scratch
-	codes   []uint32
+	read    segment.Values
 	cols    map[columnKey][]sectionColumn
 }
 
@@ -74,19 +74,20 @@ func (p *piece) has(s *segment.Section, person uint32) bool {
 
 // sectionColumn is a column of a selected section.
 type sectionColumn struct {
-	t *taken
-	c segment.Column
+	t  *taken
+	at int // in its columns
 }
 
 // taken are the selected rows of a section, starting at row from. place is the position of each in
 // the set, relative to base, or notTaken. Of deleted rows only the id is taken.
 type taken struct {
-	s     *segment.Section
-	from  int
-	place []uint32
-	raw   []uint32 // person of each row when it was written
-	drop  *erasure.Drop
-	ids   bool // whether the section holds deleted events, which only have ids
+	s       *segment.Section
+	from    int
+	place   []uint32
+	raw     []uint32 // person of each row when it was written
+	columns segment.ColumnList
+	drop    *erasure.Drop
+	ids     bool // whether the section holds deleted events, which only have ids
 }
 
 // notTaken is the place of rows that belong to another piece.
@@ -235,33 +236,24 @@ func (in *segmentSource) columns() ([]columnKey, error) {
 	in.cols = map[columnKey][]sectionColumn{}
 	var keys []columnKey
 	for _, t := range in.take {
-		cols, err := t.s.AllStoredColumns()
-		if err != nil {
+		var err error
+		if t.columns, err = t.s.ListStoredColumns(); err != nil {
 			return nil, err
 		}
-		for _, c := range cols {
-			if t.drop.Column(c.Path()) {
+		for i := range t.columns.Len() {
+			path, kind := t.columns.Key(i)
+			if t.drop.Column(path) {
 				continue
 			}
-			k := columnKey{c.Path(), c.Kind()}
+			k := columnKey{path, kind}
 			of, seen := in.cols[k]
 			if !seen {
 				keys = append(keys, k)
 			}
-			in.cols[k] = append(of, sectionColumn{t, c})
+			in.cols[k] = append(of, sectionColumn{t, i})
 		}
 	}
 	return keys, nil
-}
-
-// eachColumn calls f with the column in each selected section that has it.
-func (in *segmentSource) eachColumn(k columnKey, f func(t *taken, c segment.Column) error) error {
-	for _, c := range in.cols[k] {
-		if err := f(c.t, c.c); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // keeps reports whether row i is selected and its value was not deleted.
@@ -297,72 +289,45 @@ func (m *remapper) code(c uint32) uint32 {
 	return m.table[c]
 }
 
-func (in *segmentSource) scatter(t *taken, c segment.Column, m *remapper, out []uint32) error {
-	n := len(t.place)
-	wiped := t.drop.Wiped(c.Path())
-	if cap(in.codes) < n {
-		in.codes = make([]uint32, n)
-	}
-	codes := in.codes[:n]
-	strs, err := c.Codes(codes, t.from, t.to(), &in.scratch)
-	if err != nil {
+// add appends the values that a column keeps to out.
+func (in *segmentSource) add(t *taken, c segment.Column, m *remapper, out *segment.Values) error {
+	v := &in.read
+	if err := c.Read(v, t.from, t.to(), &in.scratch); err != nil {
 		return err
 	}
-	if strs != nil {
-		m.use(strs)
+	if v.Strings != nil {
+		m.use(v.Strings)
 	}
-	for row, code := range codes {
-		if code == 0 || !t.keeps(row, wiped) {
+	wiped := t.drop.Wiped(c.Path())
+	places, isText := in.set.layout.Out[in.base:], v.Strings != nil
+	keepsAll := !t.ids && t.drop.Rows == nil && len(wiped) == 0
+	rows, values := slices.Grow(out.Rows, len(v.Rows)), slices.Grow(out.Bits, len(v.Rows))
+	for i, row := range v.Rows {
+		at, bits := int(row)-t.from, v.Bits[i]
+		if !t.in(at) || !keepsAll && !t.keeps(at, wiped) {
 			continue
 		}
-		if strs != nil {
-			code = m.code(code)
+		if isText {
+			bits = uint64(m.code(uint32(bits)))
 		}
-		out[in.out(t, row)] = code
+		rows, values = append(rows, places[t.place[at]]), append(values, bits)
 	}
+	out.Rows, out.Bits = rows, values
 	return nil
 }
 
-func (in *segmentSource) str(k columnKey, out []uint32, d *dictionary) error {
+func (in *segmentSource) values(k columnKey, out *segment.Values, d *dictionary) error {
 	m := &remapper{d: d}
-	return in.eachColumn(k, func(t *taken, c segment.Column) error { return in.scatter(t, c, m, out) })
-}
-
-func (in *segmentSource) flags(k columnKey, out []uint32) error {
-	return in.eachColumn(k, func(t *taken, c segment.Column) error { return in.scatter(t, c, nil, out) })
-}
-
-func (in *segmentSource) numbers(path string, out []float64) error {
-	return in.eachColumn(columnKey{path, batch.KindNumber}, func(t *taken, c segment.Column) error {
-		vals := make([]float64, len(t.place))
-		if err := c.Numbers(vals, t.from, t.to(), &in.scratch); err != nil {
+	for _, c := range in.cols[k] {
+		column, err := c.t.columns.At(c.at)
+		if err != nil {
 			return err
 		}
-		wiped := t.drop.Wiped(path)
-		for row, v := range vals {
-			if v == v && t.keeps(row, wiped) {
-				out[in.out(t, row)] = v
-			}
-		}
-		return nil
-	})
-}
-
-func (in *segmentSource) ints(path string, out []int64, has []bool) error {
-	return in.eachColumn(columnKey{path, batch.KindInt}, func(t *taken, c segment.Column) error {
-		vals, present := make([]int64, len(t.place)), make([]bool, len(t.place))
-		if err := c.Ints(vals, present, t.from, t.to(), &in.scratch); err != nil {
+		if err := in.add(c.t, column, m, out); err != nil {
 			return err
 		}
-		wiped := t.drop.Wiped(path)
-		for row, v := range vals {
-			if present[row] && t.keeps(row, wiped) {
-				o := in.out(t, row)
-				out[o], has[o] = v, true
-			}
-		}
-		return nil
-	})
+	}
+	return nil
 }
 
 func (in *segmentSource) received(out []int64) error {
@@ -432,29 +397,37 @@ func (in *segmentSource) meta(column func(*segment.Section) (segment.Column, boo
 	d *dictionary,
 ) error {
 	m := &remapper{d: d}
+	var v segment.Values
 	for _, t := range in.take {
 		c, ok, err := column(t.s)
 		if err != nil {
 			return err
 		}
-		if ok {
-			if err := in.scatter(t, c, m, out); err != nil {
-				return err
-			}
+		if !ok {
+			continue
+		}
+		v.Reset()
+		if err := in.add(t, c, m, &v); err != nil {
+			return err
+		}
+		for i, row := range v.Rows {
+			out[row] = uint32(v.Bits[i])
 		}
 	}
 	return nil
 }
 
 func (in *segmentSource) ids(s *idSet) error {
-	if len(in.take) == 0 {
-		return nil
-	}
-	if in.piece.view == nil && in.regroup == nil {
-		return in.idsOf(s, in.take) // read the id blocks of the file once for all sections
-	}
-	for i := range in.take {
-		if err := in.idsOf(s, in.take[i:i+1]); err != nil {
+	const maxGap = 4096 // rows between two sections whose ids are read at once
+	isWhole := in.piece.view == nil && in.regroup == nil
+	for from, to := 0, 1; from < len(in.take); from, to = to, to+1 {
+		for ; to < len(in.take); to++ {
+			last, next := in.take[to-1], in.take[to]
+			if gap := next.s.FirstRow() + next.from - last.s.FirstRow() - last.to(); !isWhole && (gap < 0 || gap > maxGap) {
+				break
+			}
+		}
+		if err := in.idsOf(s, in.take[from:to]); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"encoding/json"
 	"fmt"
 	"path"
 
@@ -201,18 +202,48 @@ func AssignEntry(calls ...person.IdentifyCall) []byte {
 type IdentifyResult struct {
 	// Linked is false if the anonymousId belongs to another user, or the user gets no more devices.
 	Linked bool
-	// LeftOut names the traits that exceed a limit.
-	LeftOut []string
+	// LeftOut are the traits that exceed a limit.
+	LeftOut []person.LeftOut
 	// Refused says why nothing was changed: ErasedPerson or PersonLimit.
 	Refused Refusal
 }
 
-// maxWaitingTraits is the size of unsaved traits that triggers a checkpoint. Otherwise it comes
-// with the events.
-const maxWaitingTraits = 32 << 20
+// maxWaiting returns the size of unsaved traits, or dead letters, that triggers a checkpoint. Otherwise it comes with the events.
+func (db *DB) maxWaiting() int { return int(min(max(db.opts.MemoryBytes/32, 1<<20), 32<<20)) }
+
+// DeleteTraitsEntry deletes values of traits for all persons.
+func DeleteTraitsEntry(f person.TraitFilter) []byte {
+	body, _ := json.Marshal(f) // strings and numbers cannot fail
+	return append([]byte{entryDeleteTraits}, body...)
+}
+
+func (db *DB) applyDeleteTraits(index uint64, body []byte) (Result, error) {
+	var f person.TraitFilter
+	if err := json.Unmarshal(body, &f); err != nil {
+		return Result{}, fmt.Errorf("%w: %w", ErrEntry, err)
+	}
+	x := db.state().identity
+	x.Lock() // a checkpoint must not see the index without the change
+	defer x.Unlock()
+	if !db.state().traits.At(index) {
+		return Result{}, nil
+	}
+	return Result{Traits: db.state().traits.Delete(f)}, nil
+}
+
+// CountTraits returns what a DeleteTraitsEntry would delete now.
+func (db *DB) CountTraits(f person.TraitFilter) person.TraitCount { return db.state().traits.Count(f) }
+
+// TraitUsage returns how much of its quota a source uses.
+func (db *DB) TraitUsage(source string) person.Usage {
+	return db.state().traits.Usage(person.SourceOf(source))
+}
+
+// DefaultTraitBytes returns a quota for the traits of a source, which are in memory, that suits this node.
+func (db *DB) DefaultTraitBytes() int64 { return max(db.opts.MemoryBytes/2, 32<<20) }
 
 // applyIdentify links ids and sets traits.
-func (db *DB) applyIdentify(index uint64, guard *person.Guard, calls []person.IdentifyCall) Result {
+func (db *DB) applyIdentify(index uint64, guard *person.Guard, quota *person.Quota, calls []person.IdentifyCall) Result {
 	hasRoom := db.hasRoom(len(calls))
 	x := db.state().identity
 	x.Lock()
@@ -233,7 +264,7 @@ func (db *DB) applyIdentify(index uint64, guard *person.Guard, calls []person.Id
 		person, user, anon := x.Observe(guard, c.UserID, c.AnonymousID)
 		out[i].Linked = c.UserID == nil || c.AnonymousID == nil || x.Linked(anon, user)
 		if fresh && len(c.Traits) > 0 {
-			out[i].LeftOut = db.state().traits.Set(person, c.Time, i, c.Traits)
+			out[i].LeftOut = db.state().traits.Set(quota, person, c.Time, i, c.Traits)
 		}
 	}
 	return Result{Identify: out}
@@ -292,10 +323,6 @@ func RemoveDeadLettersEntry(b deadletter.Bounds, ids []string) []byte {
 // DeadLetters returns the dead letters. Only log entries change them.
 func (db *DB) DeadLetters() *deadletter.Store { return db.state().deadLetters }
 
-// maxWaitingDeadLetters is the size of unsaved dead letters that triggers a checkpoint. Otherwise it
-// comes with the events.
-const maxWaitingDeadLetters = 32 << 20
-
 // applyDeadLetters stores or deletes dead letters and returns their number.
 func (db *DB) applyDeadLetters(index uint64, kind byte, body []byte) (Result, error) {
 	change := db.state().deadLetters.Put
@@ -321,7 +348,7 @@ func (db *DB) applyDeadLetters(index uint64, kind byte, body []byte) (Result, er
 			return Result{}, err
 		}
 	}
-	if db.state().deadLetters.Waiting() >= maxWaitingDeadLetters {
+	if db.state().deadLetters.Waiting() >= db.maxWaiting() {
 		db.checkpointSoon()
 	}
 	return Result{DeadLetters: n}, nil

@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -20,7 +19,6 @@ import (
 
 	"spoor/index"
 	"spoor/segment"
-	"spoor/segment/batch"
 )
 
 // Hash is a sum of 128-bit hashes, so the order of the hashed items does not matter.
@@ -171,8 +169,7 @@ type RowHasher struct {
 	keys    []uint64
 	refs    []uint32
 	micros  []int64
-	has     []bool
-	nums    []float64
+	values  segment.Values
 	sums    []uint64 // by row: hash of what was read so far
 }
 
@@ -254,8 +251,7 @@ func (h *RowHasher) rows(r *segment.Reader, s *segment.Section, from, to int) er
 	h.keys = sized(h.keys, n)
 	h.refs = sized(h.refs, n)
 	h.micros = sized(h.micros, n)
-	h.has = sized(h.has, n)
-	h.nums, h.sums = sized(h.nums, n), sized(h.sums, n)
+	h.sums = sized(h.sums, n)
 	clear(h.sums)
 	h.without = nil
 	ids, err := r.IDs(s.FirstRow()+from, s.FirstRow()+to)
@@ -286,7 +282,7 @@ func (h *RowHasher) rows(r *segment.Reader, s *segment.Section, from, to int) er
 			return err
 		}
 		if ok {
-			if err := h.codes(c, kind, from, to); err != nil {
+			if err := h.column(c, kind, from, to); err != nil {
 				return err
 			}
 		}
@@ -302,7 +298,7 @@ func (h *RowHasher) rows(r *segment.Reader, s *segment.Section, from, to int) er
 		if h.wiped != nil {
 			h.without = h.wiped(s, c.Path())
 		}
-		if err := h.column(c, from, to); err != nil {
+		if err := h.column(c, hashStrings(byte(c.Kind()), []byte(c.Path())), from, to); err != nil {
 			return err
 		}
 	}
@@ -341,47 +337,18 @@ func (h *RowHasher) ids(s *segment.Section, from, to int) error {
 	return nil
 }
 
-func (h *RowHasher) column(c segment.Column, from, to int) error {
-	of := hashStrings(byte(c.Kind()), []byte(c.Path()))
-	switch c.Kind() {
-	case batch.KindNumber:
-		if err := c.Numbers(h.nums, from, to, &h.scratch); err != nil {
-			return err
-		}
-		for row, v := range h.nums {
-			if v == v {
-				h.value(row, of, math.Float64bits(v))
-			}
-		}
-	case batch.KindInt:
-		clear(h.has)
-		if err := c.Ints(h.micros, h.has, from, to, &h.scratch); err != nil {
-			return err
-		}
-		for row, v := range h.micros {
-			if h.has[row] {
-				h.value(row, of, uint64(v))
-			}
-		}
-	default:
-		return h.codes(c, of, from, to)
-	}
-	return nil
-}
-
-func (h *RowHasher) codes(c segment.Column, of uint64, from, to int) error {
-	strs, err := c.Codes(h.refs, from, to, &h.scratch)
-	if err != nil {
+// column adds the values of a column, as those of what of stands for.
+func (h *RowHasher) column(c segment.Column, of uint64, from, to int) error {
+	v := &h.values
+	if err := c.Read(v, from, to, &h.scratch); err != nil {
 		return err
 	}
-	for row, code := range h.refs {
-		switch {
-		case code == 0:
-		case strs == nil:
-			h.value(row, of, uint64(code))
-		default:
-			h.value(row, of, xxhash.Sum64(strs.At(int(code-1))))
+	for i, row := range v.Rows {
+		bits := v.Bits[i]
+		if v.Strings != nil {
+			bits = xxhash.Sum64(v.Text(i))
 		}
+		h.value(int(row)-from, of, bits)
 	}
 	return nil
 }

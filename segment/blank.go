@@ -151,13 +151,13 @@ type blankRows struct {
 func (c Column) without(rows rowRanges) (Column, error) {
 	blank := *c.c
 	var x Scratch
+	var v Values
 	for _, r := range rows {
 		for from := r.from; from < r.to; from += blockRows {
-			n, err := c.presentIn(from, min(from+blockRows, r.to), &x)
-			if err != nil {
+			if err := c.Read(&v, from, min(from+blockRows, r.to), &x); err != nil {
 				return Column{}, err
 			}
-			blank.present -= n
+			blank.present -= len(v.Rows)
 		}
 	}
 	if blank.present == c.c.present {
@@ -166,24 +166,6 @@ func (c Column) without(rows rowRanges) (Column, error) {
 	blank.values = values{}
 	blank.blank = &blankRows{c, rows}
 	return Column{c.s, &blank}, nil
-}
-
-// presentIn returns how many of the rows [from, to) have a value.
-func (c Column) presentIn(from, to int, x *Scratch) (int, error) {
-	n := to - from
-	switch c.c.form {
-	case formNumbers:
-		numbers := make([]float64, n)
-		err := c.Numbers(numbers, from, to, x)
-		return len(slices.DeleteFunc(numbers, math.IsNaN)), err
-	case formInts:
-		has := make([]bool, n)
-		err := c.Ints(make([]int64, n), has, from, to, x)
-		return len(slices.DeleteFunc(has, func(has bool) bool { return !has })), err
-	}
-	codes := make([]uint32, n)
-	_, err := c.Codes(codes, from, to, x)
-	return len(slices.DeleteFunc(codes, func(code uint32) bool { return code == 0 })), err
 }
 
 // isBlank reports whether the column hides the value of a row.
@@ -210,16 +192,18 @@ func (b *blankRows) ints(dst []int64, has []bool, from, to int, x *Scratch) erro
 	return err
 }
 
-func (b *blankRows) match(pass []bool, out []uint64, from, to int, x *Scratch) error {
-	return b.eachCode(len(pass), from, to, x, func(i int, code uint32) {
+// The following methods are for columns with blanks and shared ones, whose values cannot be tested in their stored form.
+
+func (c Column) matchDecoded(pass []bool, out []uint64, from, to int, x *Scratch) error {
+	return c.eachCode(len(pass), from, to, x, func(i int, code uint32) {
 		if pass[code] {
 			out[i>>6] |= 1 << (i & 63)
 		}
 	})
 }
 
-func (b *blankRows) count(selected []uint64, rows []uint32, from, to int, x *Scratch) error {
-	return b.eachCode(len(rows), from, to, x, func(i int, code uint32) {
+func (c Column) countDecoded(selected []uint64, rows []uint32, from, to int, x *Scratch) error {
+	return c.eachCode(len(rows), from, to, x, func(i int, code uint32) {
 		if selected[i>>6]>>(i&63)&1 != 0 {
 			rows[code]++
 		}
@@ -227,23 +211,23 @@ func (b *blankRows) count(selected []uint64, rows []uint32, from, to int, x *Scr
 }
 
 // eachCode calls f with the codes of the rows [from, to), counted from the first. Codes must be below limit.
-func (b *blankRows) eachCode(limit, from, to int, x *Scratch, f func(i int, code uint32)) error {
+func (c Column) eachCode(limit, from, to int, x *Scratch, f func(i int, code uint32)) error {
 	codes := make([]uint32, to-from)
-	if _, err := b.codes(codes, from, to, x); err != nil {
+	if _, err := c.Codes(codes, from, to, x); err != nil {
 		return err
 	}
 	for i, code := range codes {
 		if int(code) >= limit {
-			return corrupt("codes of column %d", b.stored.c.path)
+			return corrupt("codes of column %d", c.c.path)
 		}
 		f(i, code)
 	}
 	return nil
 }
 
-func (b *blankRows) matchNumbers(low, high float64, out []uint64, from, to int, x *Scratch) error {
+func (c Column) matchDecodedNumbers(low, high float64, out []uint64, from, to int, x *Scratch) error {
 	numbers := make([]float64, to-from)
-	if err := b.numbers(numbers, from, to, x); err != nil {
+	if err := c.Numbers(numbers, from, to, x); err != nil {
 		return err
 	}
 	for i, n := range numbers {

@@ -31,6 +31,7 @@ type column struct {
 	min, max float64  // only for formNumbers
 	values   values
 	blank    *blankRows // nil for a column as it is stored
+	shared   []byte     // the values of a shared column, which has no pages
 }
 
 // sectionDir is the directory entry of a section. Its columns and block index are in a separate
@@ -50,6 +51,9 @@ type sectionDir struct {
 	dir       ref // page with the fields below
 	firstKeys []uint64
 	columns   []column
+	sharedRef ref // of length 0 if there are no shared columns
+
+	shared *sharedColumns // while it is written, and in memory
 }
 
 type dayDir struct {
@@ -67,7 +71,7 @@ type dictDir struct {
 
 // appendColumns appends the block index and columns of a section:
 //
-//	| lane of first keys, one per block | uvarint columns | columns |
+//	| lane of first keys, one per block | uvarint columns | columns | ref of shared columns, if any |
 //
 // where a column is
 //
@@ -81,6 +85,9 @@ func appendColumns(dst []byte, s *sectionDir) []byte {
 		if c := &s.columns[i]; counted(c.kind, c.form) {
 			dst = c.values.append(dst)
 		}
+	}
+	if s.sharedRef.len > 0 {
+		dst = s.sharedRef.append(dst)
 	}
 	return dst
 }
@@ -126,9 +133,14 @@ func pagesOf(rows int) int  { return (rows + blockRows*pageBlocks - 1) / (blockR
 //	| uvarint days, each: varint day gap, uvarint first section, sections, column timeline, ref persons |
 //	| uvarint dictionaries, each: uvarint path, kind u8, ref |
 //	| uvarint id blocks, each: uvarint rows, uvarint UUIDs, ref places, pages: first Lo u64, ref | ref filter |
+//	| uvarint shared columns; if any: lane by path, 1 if it has some |
 func (w *Writer) appendFooter(dst []byte, meta Meta) []byte {
 	for i := range w.sections {
-		w.sections[i].dir = w.region(appendColumns(nil, &w.sections[i]))
+		s := &w.sections[i]
+		if s.shared != nil {
+			s.sharedRef = w.writeShared(s.shared)
+		}
+		s.dir = w.region(appendColumns(nil, s))
 	}
 	dst = binary.AppendUvarint(dst, meta.FirstIndex)
 	dst = binary.AppendUvarint(dst, meta.LastIndex)
@@ -186,7 +198,11 @@ func (w *Writer) appendFooter(dst []byte, meta Meta) []byte {
 			dst = p.ref.append(binary.LittleEndian.AppendUint64(dst, p.firstLo))
 		}
 	}
-	return w.filter.append(dst)
+	dst = binary.AppendUvarint(w.filter.append(dst), uint64(w.sharing.columns))
+	if w.sharing.columns > 0 {
+		dst = encoding.AppendLane(dst, w.sharing.paths, false)
+	}
+	return dst
 }
 
 func (w *Writer) appendStrings(dst []byte, strs []string) []byte {

@@ -15,9 +15,9 @@ import (
 )
 
 // Version is the format that this program writes. It reads versions from OldestVersion on. Version
-// 2 added bit planes, and the number of rows per value in the directory.
+// 2 added bit planes, and the number of rows per value in the directory. Version 3 added shared columns.
 const (
-	Version       = 2
+	Version       = 3
 	OldestVersion = 1
 )
 

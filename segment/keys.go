@@ -347,6 +347,8 @@ func (c *keyCoder) placeOf(block []byte, n int, person uint64) (int, error) {
 
 // Scratch is reusable memory for one reading goroutine. The zero value is ready to use.
 type Scratch struct {
+	dense dense // for Column.Read
+
 	keys   keyCoder
 	ints   []int64
 	codes  []uint32

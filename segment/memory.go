@@ -29,6 +29,8 @@ const (
 	NeedShapes
 	NeedIDs
 	NeedPath // all columns of a path of the JSON
+
+	needAllPaths // is passed on as NeedPath for each
 )
 
 // memory is the content of a segment in memory. Its columns are written when they are first read: most queries need few of
@@ -88,7 +90,7 @@ func (m *memory) publish(off uint64) {
 	m.written = bytes.Buffer{}
 	var chunks []chunk
 	if old := m.chunks.Load(); old != nil {
-		chunks = slices.Clip(*old)
+		chunks = *old // readers do not look beyond their length
 	}
 	chunks = append(chunks, chunk{off, b[:len(b)-encoding.Pad]})
 	m.chunks.Store(&chunks)
@@ -112,17 +114,32 @@ func (m *memory) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // load makes r have what is needed. Files have everything.
-func (r *Reader) load(needs ...Need) error {
+func (r *Reader) load(wanted Need) (err error) {
 	m := r.memory
-	if m == nil || m.has(needs) {
+	if m == nil || m.has(wanted) {
 		return nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.has(wanted) {
+		return nil
+	}
+	needs := []Need{wanted}
+	if wanted.Of == needAllPaths {
+		needs = nil
+		for _, path := range r.paths {
+			needs = append(needs, Need{Of: NeedPath, Path: path})
+		}
+		defer func() {
+			if err == nil {
+				m.have.Store(wanted, struct{}{})
+			}
+		}()
+	}
 	off := m.w.off
 	var filled []Need
 	for _, need := range needs {
-		if _, ok := m.have.Load(need); ok {
+		if m.has(need) {
 			continue
 		}
 		if err := m.fill(m.w, need); err != nil {
@@ -140,8 +157,13 @@ func (r *Reader) load(needs ...Need) error {
 		if err != nil {
 			return err
 		}
-		if columns := m.w.sections[i].columns; len(columns) > len(d.columns) {
-			d = &sectionDir{firstKeys: d.firstKeys, columns: slices.Clone(columns)}
+		written := &m.w.sections[i]
+		sharesMore := written.shared != nil && (d.shared == nil || len(written.shared.paths) > len(d.shared.paths))
+		if len(written.columns) > len(d.columns) || sharesMore {
+			d = &sectionDir{firstKeys: d.firstKeys, columns: slices.Clip(written.columns), shared: d.shared}
+			if sharesMore {
+				d.shared = written.shared.sorted()
+			}
 			d.indexPaths(s)
 			s.dir.Store(d)
 		}
@@ -152,18 +174,17 @@ func (r *Reader) load(needs ...Need) error {
 			r.stringIDs = m.w.stringIDs
 			r.filter = m.w.filter
 		}
-		m.have.Store(need, struct{}{})
+		if wanted.Of != needAllPaths {
+			m.have.Store(need, struct{}{})
+		}
 	}
+	m.w.dense = dense{} // the segment may never be asked for another column
 	return nil
 }
 
-func (m *memory) has(needs []Need) bool {
-	for _, need := range needs {
-		if _, ok := m.have.Load(need); !ok {
-			return false
-		}
-	}
-	return true
+func (m *memory) has(need Need) bool {
+	_, ok := m.have.Load(need)
+	return ok || need.Of == NeedPath && m.has(Need{Of: needAllPaths})
 }
 
 func (r *Reader) loadPath(path string) error { return r.load(Need{Of: NeedPath, Path: path}) }

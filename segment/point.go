@@ -80,7 +80,7 @@ func (c Column) StringAt(row int, x *Scratch) (str []byte, ok bool, err error) {
 	}
 	if c.c.form == formPlain {
 		var code [1]uint32
-		strs, err := c.plain(code[:], row, row+1, x)
+		strs, err := c.Codes(code[:], row, row+1, x)
 		if err != nil || code[0] == 0 {
 			return nil, false, err
 		}
@@ -105,6 +105,11 @@ func (c Column) CodeAt(row int) (uint32, error) {
 	if c.isBlank(row) {
 		return 0, nil
 	}
+	if c.IsShared() {
+		var code [1]uint32
+		_, err := c.Codes(code[:], row, row+1, nil)
+		return code[0], err
+	}
 	return c.s.codeAt(c.c, row)
 }
 
@@ -115,6 +120,11 @@ var presence = []bool{false, true}
 func (c Column) NumberAt(row int, x *Scratch) (float64, error) {
 	if c.isBlank(row) {
 		return math.NaN(), nil
+	}
+	if c.IsShared() {
+		var number [1]float64
+		err := c.Numbers(number[:], row, row+1, x)
+		return number[0], err
 	}
 	b, n, at, err := c.s.blockOf(c.c, row)
 	if err != nil {

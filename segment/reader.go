@@ -39,6 +39,8 @@ type Reader struct {
 	ids       []idDir
 	filter    ref
 	rows      int
+	shared    int      // number of shared columns
+	isShared  []uint32 // by path: 1 if a section has it among them; nil if there are none
 
 	footerLen uint32
 
@@ -237,6 +239,13 @@ func (r *Reader) parseFooter(b []byte) error {
 		rows += d.rows
 	}
 	r.filter = readRef(l)
+	if r.version > 2 {
+		r.shared = l.Count(math.MaxInt32)
+	}
+	if r.shared > 0 {
+		r.isShared = make([]uint32, len(r.paths))
+		_ = encoding.ReadInts(l, r.isShared)
+	}
 	if l.Err() != nil || rows != r.rows && r.memory == nil {
 		return corrupt("footer: %d ids of %d rows", rows, r.rows)
 	}
@@ -264,6 +273,33 @@ func (r *Reader) HasPath(path string) bool {
 	return ok
 }
 
+// SharedColumns returns the number of shared columns in all sections of a file.
+func (r *Reader) SharedColumns() int { return r.shared }
+
+// A file with more than maxKeptSections does not keep what it has decoded of sections below minKeptRows. It would take several
+// times the memory of their events.
+const (
+	maxKeptSections = 2048
+	minKeptRows     = 32
+)
+
+// keeps reports whether the directory and the persons of so many rows stay in memory.
+func (r *Reader) keeps(rows int) bool {
+	return rows >= minKeptRows || len(r.sections) <= maxKeptSections || r.memory != nil
+}
+
+// describing reads a region that describes so many rows, through the cache if the reader will not keep it.
+func (r *Reader) describing(rows int, ref ref) ([]byte, error) {
+	if !r.keeps(rows) {
+		return r.cachedRegion(ref)
+	}
+	b, err := r.region(ref)
+	if err != nil {
+		return nil, fmt.Errorf("read segment %s: %w", r.name, err)
+	}
+	return b, nil
+}
+
 // BytesRead returns the number of bytes read from the file.
 func (r *Reader) BytesRead() int64 { return r.bytesRead.Load() }
 
@@ -283,24 +319,26 @@ func (r *Reader) Persons(day int32) (*index.Persons, error) {
 	if i == len(r.days) || r.days[i].day != day {
 		return nil, fmt.Errorf("read segment %s: no day %d", r.name, day)
 	}
-	return r.personSet(r.days[i].persons, &r.persons[i])
+	return r.personSet(r.days[i].timeline.present, r.days[i].persons, &r.persons[i])
 }
 
-// personSet reads a set of persons once.
-func (r *Reader) personSet(ref ref, kept *atomic.Pointer[index.Persons]) (*index.Persons, error) {
+// personSet reads the set of persons of so many rows, usually once.
+func (r *Reader) personSet(rows int, ref ref, kept *atomic.Pointer[index.Persons]) (*index.Persons, error) {
 	if p := kept.Load(); p != nil {
 		return p, nil
 	}
-	b, err := r.region(ref)
-	if err == nil {
-		var p *index.Persons
-		if p, err = index.ParsePersons(b); err == nil {
-			kept.Store(p)
-			return p, nil
-		}
-		err = corrupt("persons at %d: %v", ref.off, err)
+	b, err := r.describing(rows, ref)
+	if err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("read segment %s: %w", r.name, err)
+	p, err := index.ParsePersons(b)
+	if err != nil {
+		return nil, fmt.Errorf("read segment %s: %w", r.name, corrupt("persons at %d: %v", ref.off, err))
+	}
+	if r.keeps(rows) {
+		kept.Store(p)
+	}
+	return p, nil
 }
 
 // Find returns the section of a day and event name, or nil.

@@ -64,7 +64,7 @@ func (s *Section) Reader() *Reader { return s.r }
 
 // Persons returns the persons when the section was written.
 func (s *Section) Persons() (*index.Persons, error) {
-	return s.r.personSet(s.personsRef, &s.persons)
+	return s.r.personSet(s.rows, s.personsRef, &s.persons)
 }
 
 // directory loads the columns and the block index.
@@ -72,9 +72,9 @@ func (s *Section) directory() (*sectionDir, error) {
 	if d := s.dir.Load(); d != nil {
 		return d, nil
 	}
-	b, err := s.r.region(s.dirRef)
+	b, err := s.r.describing(s.rows, s.dirRef)
 	if err != nil {
-		return nil, fmt.Errorf("read segment %s: %w", s.r.name, err)
+		return nil, err
 	}
 	l := encoding.NewLane(b)
 	d := &sectionDir{firstKeys: make([]uint64, blocksOf(s.rows))}
@@ -91,11 +91,16 @@ func (s *Section) directory() (*sectionDir, error) {
 			return nil, fmt.Errorf("read segment %s: %w", s.r.name, corrupt("column %d of %s", i, s.name))
 		}
 	}
+	if s.r.shared > 0 && len(l.Rest()) > 0 {
+		d.sharedRef = readRef(l)
+	}
 	if l.Err() != nil || len(d.columns) == 0 || d.columns[0].kind != kindKeys {
 		return nil, fmt.Errorf("read segment %s: %w", s.r.name, corrupt("columns of %s", s.name))
 	}
 	d.indexPaths(s)
-	s.dir.Store(d)
+	if s.r.keeps(s.rows) {
+		s.dir.Store(d)
+	}
 	return d, nil
 }
 
@@ -289,7 +294,11 @@ func (s *Section) StoredColumns(path string) ([]Column, error) {
 	for end < len(d.paths) && d.paths[end] == idx {
 		end++
 	}
-	return d.byPath[first:end:end], nil
+	own := d.byPath[first:end:end]
+	if d.shared == nil && (d.sharedRef.len == 0 || s.r.isShared[idx] == 0) {
+		return own, nil
+	}
+	return s.appendShared(own, d, idx, idx+1)
 }
 
 // AllColumns returns the columns of all paths.
@@ -318,26 +327,61 @@ func (s *Section) AllColumns() ([]Column, error) {
 
 // AllStoredColumns is AllColumns including hidden columns and blank values.
 func (s *Section) AllStoredColumns() ([]Column, error) {
-	if s.r.memory != nil {
-		needs := make([]Need, len(s.r.paths))
-		for i, path := range s.r.paths {
-			needs[i] = Need{Of: NeedPath, Path: path}
-		}
-		if err := s.r.load(needs...); err != nil {
-			return nil, err
-		}
-	}
-	d, err := s.directory()
+	list, err := s.ListStoredColumns()
 	if err != nil {
 		return nil, err
 	}
-	out := make([]Column, 0, len(d.columns))
-	for i := range d.columns {
-		if c := &d.columns[i]; c.kind < kindReceived {
-			out = append(out, Column{s, c})
+	out := make([]Column, list.Len())
+	for i := range out {
+		if out[i], err = list.At(i); err != nil {
+			return nil, err
 		}
 	}
 	return out, nil
+}
+
+// ColumnList has the columns of AllStoredColumns in a fraction of their memory, for those who hold the columns of many sections.
+type ColumnList struct {
+	s      *Section
+	own    []Column
+	shared sharedColumns
+}
+
+// ListStoredColumns returns the columns of all paths, including hidden columns and blank values.
+func (s *Section) ListStoredColumns() (ColumnList, error) {
+	if err := s.r.load(Need{Of: needAllPaths}); err != nil {
+		return ColumnList{}, err
+	}
+	d, err := s.directory()
+	if err != nil {
+		return ColumnList{}, err
+	}
+	list := ColumnList{s: s, own: d.byPath}
+	shared, err := s.r.sharedOf(d)
+	if shared != nil {
+		list.shared = *shared
+	}
+	return list, err
+}
+
+// Len returns the number of columns.
+func (l *ColumnList) Len() int { return len(l.own) + len(l.shared.paths) }
+
+// Key returns the path and kind of column i.
+func (l *ColumnList) Key(i int) (path string, kind batch.Kind) {
+	if i < len(l.own) {
+		return l.own[i].Path(), l.own[i].Kind()
+	}
+	i -= len(l.own)
+	return l.s.r.paths[l.shared.paths[i]], batch.Kind(l.shared.entries.At(i)[0])
+}
+
+// At returns column i.
+func (l *ColumnList) At(i int) (Column, error) {
+	if i < len(l.own) {
+		return l.own[i], nil
+	}
+	return l.s.sharedColumn(&l.shared, i-len(l.own))
 }
 
 // Column is a column of a section.
@@ -369,6 +413,9 @@ func (c Column) Dict() (*batch.Strings, error) {
 // Codes reads the rows [from, to). For text: 0 for no value, otherwise 1 + index into the returned
 // strings. For booleans: 0 for no value, 1 false, 2 true. For nulls: 0 or 1.
 func (c Column) Codes(dst []uint32, from, to int, x *Scratch) (*batch.Strings, error) {
+	if c.IsShared() {
+		return spreadShared(c, dst, from, to, 0, func(bits uint64) uint32 { return uint32(bits) })
+	}
 	if c.c.blank != nil {
 		return c.c.blank.codes(dst, from, to, x)
 	}
@@ -446,6 +493,10 @@ func (c Column) Numbers(dst []float64, from, to int, x *Scratch) error {
 	if c.c.form != formNumbers {
 		return corrupt("column of form %d has no numbers", c.c.form)
 	}
+	if c.IsShared() {
+		_, err := spreadShared(c, dst, from, to, math.NaN(), math.Float64frombits)
+		return err
+	}
 	if c.c.blank != nil {
 		return c.c.blank.numbers(dst, from, to, x)
 	}
@@ -472,6 +523,11 @@ func (c Column) Numbers(dst []float64, from, to int, x *Scratch) error {
 func (c Column) Ints(dst []int64, has []bool, from, to int, x *Scratch) error {
 	if c.c.form != formInts {
 		return corrupt("column of form %d has no integers", c.c.form)
+	}
+	if c.IsShared() {
+		_, _ = spreadShared(c, has, from, to, false, func(uint64) bool { return true }) // fails like the next call
+		_, err := spreadShared(c, dst, from, to, 0, func(bits uint64) int64 { return int64(bits) })
+		return err
 	}
 	if c.c.blank != nil {
 		return c.c.blank.ints(dst, has, from, to, x)
@@ -546,7 +602,7 @@ func (s *Section) BlockPersons() ([]uint32, error) {
 
 // Bytes returns the size of the column in the file, without its dictionary.
 func (c Column) Bytes() int64 {
-	n := int64(0)
+	n := int64(len(c.c.shared))
 	for _, size := range c.c.pages {
 		n += int64(size)
 	}

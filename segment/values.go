@@ -171,8 +171,8 @@ func (c Column) Match(pass []bool, out []uint64, from, to int, x *Scratch) error
 	if c.c.form != formCodes && c.c.form != formDict {
 		return corrupt("column of form %d has no codes", c.c.form)
 	}
-	if c.c.blank != nil {
-		return c.c.blank.match(pass, out, from, to, x)
+	if c.c.blank != nil || c.IsShared() {
+		return c.matchDecoded(pass, out, from, to, x)
 	}
 	return c.s.r.eachBlock(c.c, c.s.rows, from, to, func(b []byte, first, n int) error {
 		x.Blocks++
@@ -207,8 +207,8 @@ func (c Column) Count(selected []uint64, rows []uint32, from, to int, x *Scratch
 	if c.c.form != formCodes && c.c.form != formDict {
 		return corrupt("column of form %d has no codes", c.c.form)
 	}
-	if c.c.blank != nil {
-		return c.c.blank.count(selected, rows, from, to, x)
+	if c.c.blank != nil || c.IsShared() {
+		return c.countDecoded(selected, rows, from, to, x)
 	}
 	return c.s.r.eachBlock(c.c, c.s.rows, from, to, func(b []byte, first, n int) error {
 		words := selected[(first-from)/64:]
@@ -235,8 +235,8 @@ func (c Column) MatchNumbers(low, high float64, out []uint64, from, to int, x *S
 	if c.c.form != formNumbers {
 		return corrupt("column of form %d has no numbers", c.c.form)
 	}
-	if c.c.blank != nil {
-		return c.c.blank.matchNumbers(low, high, out, from, to, x)
+	if c.c.blank != nil || c.IsShared() {
+		return c.matchDecodedNumbers(low, high, out, from, to, x)
 	}
 	return c.s.r.eachBlock(c.c, c.s.rows, from, to, func(b []byte, first, n int) error {
 		x.Blocks++

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 	"strconv"
@@ -58,6 +59,7 @@ func (r *Reader) Verify(ctx context.Context, strs ...string) (*VerifyReport, err
 type verifier struct {
 	r       *Reader
 	x       Scratch
+	values  Values
 	wanted  [][]byte
 	str     []byte // of a number or id to search
 	report  *VerifyReport
@@ -115,14 +117,6 @@ func (v *verifier) look(str []byte, format string, args ...any) {
 	}
 }
 
-// lookNumber searches the written form of a number.
-func (v *verifier) lookNumber(c Column, n float64) {
-	if len(v.wanted) > 0 {
-		v.str = strconv.AppendFloat(v.str[:0], n, 'f', -1, 64)
-		v.look(v.str, "%s of %s, day %d", c.Path(), c.s.name, c.s.day)
-	}
-}
-
 // pages records the pages of a column.
 func (v *verifier) pages(c *column) {
 	off := c.off
@@ -165,12 +159,21 @@ func (v *verifier) section(s *Section) error {
 	if len(persons) != s.distinct || !set.Equal(index.NewPersons(persons)) {
 		return corrupt("the set of persons does not match the keys")
 	}
+	var columns []Column
 	for i := range d.columns {
-		c := &d.columns[i]
-		v.pages(c)
+		columns = append(columns, Column{s, &d.columns[i]})
+	}
+	if d.sharedRef.len > 0 {
+		v.regions = append(v.regions, d.sharedRef)
+	}
+	if columns, err = s.appendShared(columns, d, 0, maxNames); err != nil {
+		return err
+	}
+	for i, c := range columns {
+		v.pages(c.c)
 		v.report.Columns++
-		if err := v.column(s, Column{s, c}); err != nil {
-			return fmt.Errorf("column %d (%s): %w", i, v.r.pathName(dictKey{c.path, c.kind}), err)
+		if err := v.column(s, c); err != nil {
+			return fmt.Errorf("column %d (%s): %w", i, v.r.pathName(dictKey{c.c.path, c.c.kind}), err)
 		}
 	}
 	return nil
@@ -178,64 +181,43 @@ func (v *verifier) section(s *Section) error {
 
 // column decodes a column and counts its values.
 func (v *verifier) column(s *Section, c Column) error {
-	present := 0
-	switch c.c.form {
-	case formNumbers:
-		vals := make([]float64, s.rows)
-		if err := c.Numbers(vals, 0, s.rows, &v.x); err != nil {
-			return err
+	switch {
+	case c.c.kind == kindKeys:
+		return nil
+	case c.c.kind == kindReceived:
+		return s.Received(make([]int64, s.rows), 0, s.rows, &v.x)
+	case c.IsShared() && v.r.isShared[c.c.path] == 0:
+		return corrupt("the footer does not list it as shared")
+	}
+	if err := c.Read(&v.values, 0, s.rows, &v.x); err != nil {
+		return err
+	}
+	if present := len(v.values.Rows); present != c.c.present {
+		return corrupt("%d rows have a value, but the directory says %d", present, c.c.present)
+	}
+	for i, bits := range v.values.Bits {
+		n := math.Float64frombits(bits)
+		switch {
+		case c.c.form == formNumbers && (n < c.c.min || n > c.c.max):
+			return corrupt("%v is outside the column's bounds", n)
+		case len(v.wanted) == 0:
+			continue
+		case c.c.form == formNumbers:
+			v.str = strconv.AppendFloat(v.str[:0], n, 'f', -1, 64)
+		case c.c.form == formInts:
+			v.str = strconv.AppendInt(v.str[:0], int64(bits), 10)
+		case c.c.form == formPlain:
+			v.str = append(v.str[:0], v.values.Text(i)...)
+		default:
+			continue
 		}
-		for _, n := range vals {
-			if n != n {
-				continue
-			}
-			if n < c.c.min || n > c.c.max {
-				return corrupt("%v is outside the column's bounds", n)
-			}
-			v.lookNumber(c, n)
-			present++
-		}
-	case formInts:
-		vals, has := make([]int64, s.rows), make([]bool, s.rows)
-		if err := c.Ints(vals, has, 0, s.rows, &v.x); err != nil {
-			return err
-		}
-		for i, h := range has {
-			if h {
-				present++
-				if len(v.wanted) > 0 {
-					v.str = strconv.AppendInt(v.str[:0], vals[i], 10)
-					v.look(v.str, "%s of %s, day %d", c.Path(), s.name, s.day)
-				}
-			}
-		}
-	default:
-		switch c.c.kind {
-		case kindKeys:
-			return nil
-		case kindReceived:
-			return s.Received(make([]int64, s.rows), 0, s.rows, &v.x)
-		}
-		codes := make([]uint32, s.rows)
-		strs, err := c.Codes(codes, 0, s.rows, &v.x)
-		if err != nil {
-			return err
-		}
+		v.look(v.str, "%s of %s, day %d", c.Path(), s.name, s.day)
+	}
+	if has := &c.c.values; len(has.codes) > 0 {
 		var t tally
-		var found values
-		present, found = t.count(codes)
-		if has := &c.c.values; len(has.codes) > 0 &&
-			(!slices.Equal(has.codes, found.codes) || !slices.Equal(has.rows, found.rows)) {
+		if _, found := t.count(v.x.dense.codes); !slices.Equal(has.codes, found.codes) || !slices.Equal(has.rows, found.rows) {
 			return corrupt("the value counts in the directory do not match the codes")
 		}
-		if c.c.form == formPlain {
-			for i := range strs.Len() {
-				v.look(strs.At(i), "%s of %s, day %d", c.Path(), s.name, s.day)
-			}
-		}
-	}
-	if present != c.c.present {
-		return corrupt("%d rows have a value, but the directory says %d", present, c.c.present)
 	}
 	return nil
 }
@@ -394,6 +376,9 @@ func (r *Reader) Parts() ([]Part, error) {
 		}
 		bytes["directories"] += int64(s.dirRef.len)
 		bytes["sets of persons"] += int64(s.personsRef.len)
+		if d.sharedRef.len > 0 {
+			bytes["shared columns"] += int64(d.sharedRef.len)
+		}
 		for j := range d.columns {
 			pages(r.partName(dictKey{d.columns[j].path, d.columns[j].kind}), &d.columns[j])
 		}

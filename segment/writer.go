@@ -43,6 +43,8 @@ type Writer struct {
 	scratchFloats []float64
 	scratchCodes  []uint32
 	tally         tally
+	dense         dense
+	sharing       sharing
 
 	memory *memory // that the segment is written to; nil for files
 	shrink uint    // lets tests halve the limits so many times
@@ -175,6 +177,7 @@ func (w *Writer) writeDay(d *DaySpan) {
 		}
 	}
 	dir.persons = w.region(index.Union(sets...).AppendTo(nil))
+	clear(w.persons[d.From:d.To])
 	w.days = append(w.days, dir)
 }
 
@@ -191,6 +194,7 @@ func (w *Writer) path(path string) uint32 {
 		i = uint32(len(w.paths))
 		w.pathIdx[path] = i
 		w.paths = append(w.paths, path)
+		w.sharing.paths = append(w.sharing.paths, 0)
 	}
 	return i
 }
@@ -238,7 +242,7 @@ func (w *Writer) Bools(path string, codes []uint32) { w.codes(path, batch.KindBo
 func (w *Writer) Nulls(path string, codes []uint32) { w.codes(path, batch.KindNull, codes, formCodes) }
 
 func (w *Writer) codes(path string, kind batch.Kind, codes []uint32, form byte) {
-	for s, span := range w.layout.Sections {
+	for s, span := range w.spans() {
 		present, values := w.tally.count(codes[span.From:span.To])
 		if present == 0 {
 			continue
@@ -262,28 +266,45 @@ func (w *Writer) codes(path string, kind batch.Kind, codes []uint32, form byte) 
 // Text writes a text column: 0 for no value, otherwise 1 + index into dict. It is stored with a
 // dictionary if that is smaller.
 func (w *Writer) Text(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
-	if !w.fits("bytes of distinct strings in "+path, len(dict.Bytes), math.MaxUint32) { // the offsets of dict have wrapped
-		return
+	if w.fitsStrings(path, dict) {
+		w.text(path, kind, codes, dict, nil)
 	}
+}
+
+// fitsStrings fails the segment if the offsets of dict have wrapped.
+func (w *Writer) fitsStrings(path string, dict *batch.Strings) bool {
+	return int64(len(dict.Bytes)) <= int64(math.MaxUint32)>>w.shrink || w.fits("bytes of distinct strings in "+path, len(dict.Bytes), math.MaxUint32)
+}
+
+// text is Text for a column that also has the codes rare in shared columns. It returns the form. If that has a dictionary, it
+// changes rare to its codes.
+func (w *Writer) text(path string, kind batch.Kind, codes []uint32, dict *batch.Strings, rare []uint64) (form byte) {
 	present, distinct := 0, 0
 	remap := make([]uint32, dict.Len()+1) // given code to code in the file, by first use
-	for _, c := range codes {
-		if c == 0 {
-			continue
-		}
+	use := func(c uint32) {
 		present++
 		if remap[c] == 0 {
 			distinct++
 			remap[c] = uint32(distinct)
 		}
 	}
-	if present == 0 {
-		return
+	for _, span := range w.spans() {
+		for _, c := range codes[span.From:span.To] {
+			if c != 0 {
+				use(c)
+			}
+		}
+	}
+	if present == 0 && len(rare) < minOwnValues {
+		return formPlain
+	}
+	for _, c := range rare {
+		use(uint32(c))
 	}
 	isLarge := len(dict.Bytes) > encoding.MaxStringBytes>>w.shrink // for a dictionary
 	if (distinct > 64 && distinct*2 > present || isLarge) && w.memory == nil {
 		w.plain(path, kind, codes, dict)
-		return
+		return formPlain
 	}
 	used := make([]uint32, distinct)
 	for given, c := range remap {
@@ -294,10 +315,16 @@ func (w *Writer) Text(path string, kind batch.Kind, codes []uint32, dict *batch.
 	w.dictionary(path, kind, dict, used)
 	mapped := grow(w.scratchCodes, len(codes))
 	w.scratchCodes = mapped
-	for i, c := range codes {
-		mapped[i] = remap[c]
+	for _, span := range w.spans() {
+		for i, c := range codes[span.From:span.To] {
+			mapped[span.From+i] = remap[c]
+		}
+	}
+	for i, c := range rare {
+		rare[i] = uint64(remap[c])
 	}
 	w.codes(path, kind, mapped, formDict)
+	return formDict
 }
 
 // dictionary writes the strings of dict that are used.
@@ -328,7 +355,7 @@ func (w *Writer) dictionary(path string, kind batch.Kind, dict *batch.Strings, u
 func (w *Writer) plain(path string, kind batch.Kind, codes []uint32, dict *batch.Strings) {
 	var has, lengths []uint32
 	var bytes []byte
-	for s, span := range w.layout.Sections {
+	for s, span := range w.spans() {
 		present := 0
 		for _, c := range codes[span.From:span.To] {
 			if c != 0 {
@@ -377,7 +404,7 @@ func (w *Writer) plain(path string, kind batch.Kind, codes []uint32, dict *batch
 //	| lane of 0 absent, 1 present | float lane of the present |
 func (w *Writer) Numbers(path string, vals []float64) {
 	var has []uint32
-	for s, span := range w.layout.Sections {
+	for s, span := range w.spans() {
 		present := 0
 		lo, hi := math.Inf(1), math.Inf(-1)
 		for _, v := range vals[span.From:span.To] {
@@ -417,7 +444,7 @@ func (w *Writer) Numbers(path string, vals []float64) {
 // Ints writes a column of integers beyond 2^53. present says which rows have one.
 func (w *Writer) Ints(path string, vals []int64, present []bool) {
 	var has []uint32
-	for s, span := range w.layout.Sections {
+	for s, span := range w.spans() {
 		count := 0
 		for _, p := range present[span.From:span.To] {
 			if p {
@@ -449,6 +476,9 @@ func (w *Writer) Ints(path string, vals []int64, present []bool) {
 		w.section(s, c)
 	}
 }
+
+// Err returns the error that Finish will return, if there is one already.
+func (w *Writer) Err() error { return w.err }
 
 // Meta is what the engine stores in the file's footer.
 type Meta struct {

@@ -54,6 +54,7 @@ func New(s *store.Store, opts Options) *Server {
 		opts.Cluster = singleNode(s.Log.Cluster, s.DB.AppliedIndex)
 	}
 	srv := newServer(s.Documents, s.Log.Ready, &opts)
+	srv.CheckWrites = s.CheckWrites
 	leader := leader{opts.Cluster, s.Log}
 	srv.env.Store = s
 	srv.env.Tasks = tasks.NewRunner(opts.Logger, leader)

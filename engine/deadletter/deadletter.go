@@ -50,6 +50,19 @@ func (l *Letter) size() int64 {
 type Bounds struct {
 	Bytes  int64 // total size; the oldest expire first
 	Oldest int64 // time of receipt before which dead letters expire, in microseconds since the Unix epoch
+	// Fair makes room at the expense of the source with the most bytes, so that it cannot push out the dead letters of others.
+	Fair bool
+}
+
+// fairBit marks fair bounds in their bytes.
+const fairBit = 1 << 40
+
+// HasFairBounds reports whether the body of an entry begins with fair bounds.
+func HasFairBounds(body []byte) bool { return newReader(body).bounds().Fair }
+
+func (r *reader) bounds() Bounds {
+	bytes := r.Uvarint()
+	return Bounds{Bytes: int64(min(bytes&^fairBit, MaxBytes)), Oldest: r.Varint(), Fair: bytes&fairBit != 0}
 }
 
 // MaxBytes is the maximum of Bounds.Bytes. The index in memory is at most as large as the dead
@@ -61,10 +74,13 @@ var ErrEntry = errors.New("invalid entry of dead letters")
 
 // AppendBounds starts the body of an entry:
 //
-//	| uvarint bytes | varint oldest |
+//	| uvarint bytes, plus fairBit | varint oldest |
 //
 // It is followed by dead letters to store, or by the ids of those to delete.
 func AppendBounds(dst []byte, b Bounds) []byte {
+	if b.Fair {
+		b.Bytes |= fairBit
+	}
 	return binary.AppendVarint(binary.AppendUvarint(dst, uint64(b.Bytes)), b.Oldest)
 }
 
@@ -157,19 +173,20 @@ func sumOf(encoded []byte, index uint64) uint64 {
 // Store holds the dead letters. Changes must come from one goroutine; reading is safe for
 // concurrent use. It must be closed.
 type Store struct {
-	mu    sync.RWMutex
-	byID  map[string]*item
-	queue []*item // in log order; deleted ones have an empty id
-	gone  int     // number of deleted ones in queue
-	bytes int64
-	last  uint64          // log index of the last entry
-	disk  *vfs.SharedFile // nil if there is no file yet
+	mu       sync.RWMutex
+	byID     map[string]*item
+	queue    []*item // in log order; deleted ones have an empty id
+	gone     int     // number of deleted ones in queue
+	bytes    int64
+	bySource map[string]int64 // bytes
+	last     uint64           // log index of the last entry
+	disk     *vfs.SharedFile  // nil if there is no file yet
 	journal
 }
 
 // New returns an empty store.
 func New() *Store {
-	return &Store{byID: map[string]*item{}, journal: journal{fresh: map[*item]fresh{}}}
+	return &Store{byID: map[string]*item{}, bySource: map[string]int64{}, journal: journal{fresh: map[*item]fresh{}}}
 }
 
 // Put applies an entry that stores dead letters. Existing ids are skipped, as are entries that were
@@ -236,7 +253,7 @@ func (s *Store) apply(index uint64, op byte, body []byte) (n int, err error) {
 // many were added or deleted. It validates the whole body first.
 func (s *Store) change(index uint64, op byte, body []byte) (added []*item, n int, err error) {
 	r := newReader(body)
-	b := Bounds{Bytes: int64(min(r.Uvarint(), MaxBytes)), Oldest: r.Varint()}
+	b := r.bounds()
 	var put []*item
 	var ids []string
 	for r.more() {
@@ -296,6 +313,7 @@ func (s *Store) add(it *item) {
 	s.byID[it.id] = it
 	s.queue = append(s.queue, it)
 	s.bytes += int64(it.size)
+	s.bySource[it.labels.Value().Source] += int64(it.size)
 }
 
 // forget removes an item from everything but the queue.
@@ -303,6 +321,10 @@ func (s *Store) forget(it *item) {
 	delete(s.byID, it.id)
 	delete(s.fresh, it)
 	s.bytes -= int64(it.size)
+	source := it.labels.Value().Source
+	if s.bySource[source] -= int64(it.size); s.bySource[source] == 0 {
+		delete(s.bySource, source)
+	}
 }
 
 // clear removes an item from the queue but keeps its slot.
@@ -331,7 +353,7 @@ func (s *Store) expire(b Bounds) {
 			s.gone--
 			continue
 		}
-		if it.received >= b.Oldest && s.bytes <= b.Bytes {
+		if it.received >= b.Oldest && (b.Fair || s.bytes <= b.Bytes) {
 			break
 		}
 		s.forget(it)
@@ -339,6 +361,28 @@ func (s *Store) expire(b Bounds) {
 	if i > 0 {
 		s.queue = slices.Delete(s.queue, 0, i)
 	}
+	next := map[string]int{} // by source: where in the queue its oldest dead letter is, at the earliest
+	for s.bytes > b.Bytes {
+		source := s.largestSource()
+		at := next[source]
+		for isGone(s.queue[at]) || s.queue[at].labels.Value().Source != source {
+			at++
+		}
+		s.clear(at)
+		next[source] = at
+	}
+	s.shrink()
+}
+
+// largestSource returns the source with the most bytes, and of several the first by name.
+func (s *Store) largestSource() (largest string) {
+	most := int64(0)
+	for source, bytes := range s.bySource {
+		if bytes > most || bytes == most && source < largest {
+			largest, most = source, bytes
+		}
+	}
+	return largest
 }
 
 // Filter selects dead letters. Empty fields match everything.

@@ -424,3 +424,23 @@ func TestTheIndexTakesAFractionOfTheLetters(t *testing.T) {
 	n, _, _ = s.Len()
 	require.Equal(t, count, n)
 }
+
+func TestASourceCannotPushOutTheDeadLettersOfOthers(t *testing.T) {
+	for _, fair := range []bool{false, true} {
+		s := New()
+		for i := range 100 {
+			l := &Letter{ID: fmt.Sprint("id", 100+i), Source: "bad"}
+			if i < 3 {
+				l.Source = "app"
+			}
+			body := Append(AppendBounds(nil, Bounds{Bytes: 10 * l.size(), Fair: fair}), l)
+			require.Equal(t, fair, HasFairBounds(body))
+			_, err := s.Put(uint64(i+1), body)
+			require.NoError(t, err)
+		}
+		left := all(t, s)
+		require.Len(t, left, 10)
+		require.Equal(t, map[bool]string{false: "id192", true: "id102"}[fair], left[2].ID)
+		require.Equal(t, "id193", left[3].ID)
+	}
+}

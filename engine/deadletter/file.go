@@ -54,6 +54,9 @@ type fresh struct {
 // holds mu.
 func (s *Store) note(index uint64, op byte, body []byte, added []*item) {
 	before := len(s.ops)
+	if cap(s.ops)-before < len(body) { // append would grow it by a quarter, and copy megabytes for each entry
+		s.ops = slices.Grow(s.ops, before+2*len(body))
+	}
 	s.ops = binary.AppendUvarint(append(s.ops, op), index)
 	s.ops = encoding.AppendPrefixed(s.ops, body)
 	s.behind += int64(len(s.ops) - before)

@@ -380,11 +380,12 @@ func (r *rule) filter(sec *segment.Section, f File) (where *scan.Filter, err err
 		}
 		members := func(object string) (paths []string) {
 			for _, c := range columns {
-				if path := c.Path(); strings.HasPrefix(path, object+".") && !slices.Contains(paths, path) {
+				if path := c.Path(); strings.HasPrefix(path, object+".") {
 					paths = append(paths, path)
 				}
 			}
-			return paths
+			slices.Sort(paths)
+			return slices.Compact(paths)
 		}
 		if where, err = r.compile(false, members, func(path string) (lost []*rule) {
 			for _, b := range r.before {

@@ -44,6 +44,7 @@ type Origin struct {
 	Again      bool       // whether this is a dead letter, which was already enriched
 	Counted    bool       // whether the event was counted before, because the body is read again
 	Collected  bool       // whether a collector has checked and enriched it; then its JSON names its source
+	Internal   bool       // whether the server has made it, so that no quota applies
 }
 
 // Govern sets the governor. nil accepts all events.
@@ -76,7 +77,10 @@ func (d *Decoder) govern(p int, newID func() [16]byte) bool {
 
 // Memo is a note that a Governor attaches to a path for later events: Rule is derived from Key and
 // the path. Notes can disappear at any time.
-type Memo struct{ Key, Rule any }
+type Memo struct {
+	Key, Rule any
+	IsKnown   bool // whether the path is not new to the store
+}
 
 // Draft is an event that was read but is not in the batch yet. Returned strings share memory and are
 // valid as long as the Draft. Strings passed in are copied.

@@ -15,7 +15,8 @@ type Identify struct {
 	// Event is the name of the event that the call belongs to, as JSON, or nil. Context is the JSON of
 	// the context, or nil. Neither is stored; they say which consent the call needs and has.
 	Event, Context []byte
-	Once           bool // sets only traits that the person doesn't have yet
+	Source         []byte // JSON of the member source, which collectors add, or nil
+	Once           bool   // sets only traits that the person doesn't have yet
 	// Traits are encoded like event columns, with paths relative to the person (plan,
 	// address.city), in the order of the JSON.
 	Traits []Leaf
@@ -62,6 +63,7 @@ func (d *Decoder) identifyValid(data []byte) (*Identify, *Reject) {
 	}
 	call := &Identify{Time: d.ev.ts.time, HasTime: d.ev.shape.form.kind != timeAbsent}
 	call.Event, call.Context, call.Once = about.event, about.context, about.once
+	call.Source = about.source
 	if d.ev.user.n > 0 {
 		call.UserID = d.text(d.ev.user)
 	}
@@ -100,8 +102,8 @@ func (d *Decoder) rejectedPlaceholder() []byte {
 
 // callMembers are members of an identify call that are not stored.
 type callMembers struct {
-	event, context []byte
-	once           bool
+	event, context, source []byte
+	once                   bool
 }
 
 // identify reads the call at p and returns the index after it, or -1.
@@ -132,6 +134,8 @@ func (d *Decoder) identify(p int, about *callMembers) int {
 			about.event = d.data[v:p]
 		case "context":
 			about.context = d.data[v:p]
+		case "source":
+			about.source = d.data[v:p]
 		case "once":
 			about.once = string(d.data[v:p]) == "true"
 		}

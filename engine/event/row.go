@@ -1,6 +1,7 @@
 package event
 
 import (
+	"math"
 	"slices"
 
 	"spoor/segment/batch"
@@ -86,4 +87,18 @@ func (e *Row) StateTime() {
 	default:
 		e.Shape = slices.Concat(statedTime, e.Shape[1:])
 	}
+}
+
+// LeafOfBits returns a value of a segment, see segment.Values. strs has the strings of a kind with text.
+func LeafOfBits(path string, kind batch.Kind, bits uint64, strs *batch.Strings) Leaf {
+	l := Leaf{Path: path, Kind: kind, Bool: kind == batch.KindBool && bits == 2}
+	switch {
+	case kind == batch.KindNumber:
+		l.Num = math.Float64frombits(bits)
+	case kind == batch.KindInt:
+		l.Int = int64(bits)
+	case kind.HasBytes():
+		l.Text = strs.At(int(bits - 1))
+	}
+	return l
 }

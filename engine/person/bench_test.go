@@ -17,7 +17,7 @@ func filled() *TraitStore {
 	s := NewTraitStore()
 	for p := range uint32(benchPersons) {
 		s.At(uint64(p) + 1)
-		s.Set(p, int64(p), 0, []event.Leaf{
+		s.Set(nil, p, int64(p), 0, []event.Leaf{
 			{Path: "plan", Kind: batch.KindString, Text: []byte([]string{"free", "pro", "team"}[p%3])},
 			{Path: "address.city", Kind: batch.KindString, Text: fmt.Appendf(nil, "city %d", p%500)},
 			{Path: "email", Kind: batch.KindString, Text: fmt.Appendf(nil, "person%d@example.com", p)},

@@ -14,6 +14,7 @@ type IdentifyCall struct {
 	UserID, AnonymousID []byte // nil if absent; at least one is set
 	Time                int64  // microseconds since the Unix epoch
 	Traits              []event.Leaf
+	Source              string // of the write key; a log entry has it only in its Quota
 }
 
 // ErrIdentifyCall is wrapped if the calls in a log entry are invalid.

@@ -25,7 +25,7 @@ const (
 	MaxTraitsPerPerson     = 1000      // number of values of a person; merged persons can have more
 	MaxTraitBytesPerPerson = 128 << 10 // total string size of a person
 	MaxTraitValueBytes     = 16 << 10  // size of a string
-	MaxTraitPaths          = 2000      // number of paths in use
+	MaxTraitPaths          = 2000      // number of paths in use, in entries without a Quota
 
 	// A value counts its string and cellBytes, which is at least what the file needs for the rest. So
 	// the length of a frame fits in 32 bits.
@@ -48,6 +48,9 @@ type TraitStore struct {
 	bytes   int64 // of all persons, with cellBytes for each value
 	last    uint64
 
+	usage    map[Source]Usage
+	internal []*column // see IsInternal
+
 	journal
 }
 
@@ -56,8 +59,9 @@ type held struct{ values, bytes uint32 }
 
 // stamp orders calls: by their own time, then by their position in the log.
 type stamp struct {
-	time int64 // microseconds since the Unix epoch
-	seq  uint64
+	time   int64 // microseconds since the Unix epoch
+	seq    uint64
+	source Source // of the call; it has no part in the order
 }
 
 func (a stamp) before(b stamp) bool { return a.time < b.time || a.time == b.time && a.seq < b.seq }
@@ -88,6 +92,8 @@ func (s *TraitStore) clear() {
 	s.stamps = nil
 	s.persons = nil
 	s.paths, s.bytes = 0, 0
+	s.usage = map[Source]Usage{}
+	s.internal = nil
 }
 
 // At sets the log entry that is applied next and reports whether it is new. Files can be ahead of
@@ -103,25 +109,31 @@ func (s *TraitStore) At(index uint64) bool {
 }
 
 // Set applies call number call of the log entry set by At: a person's traits at a time in
-// microseconds. It returns the names that the limits left out. Leaves have paths relative to the
+// microseconds. q may be nil. It returns what the limits left out. Leaves have paths relative to the
 // person (plan, address.city) in JSON order: leaves of an object are adjacent, and no path occurs
 // twice.
-func (s *TraitStore) Set(person uint32, time int64, call int, leaves []event.Leaf) (leftOut []string) {
+func (s *TraitStore) Set(q *Quota, person uint32, time int64, call int, leaves []event.Leaf) (leftOut []LeftOut) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	st := stamp{time, s.last<<maxCallBits | uint64(call)}
+	st := stamp{time: time, seq: s.last<<maxCallBits | uint64(call)}
+	if q != nil && call < len(q.Sources) {
+		st.source = q.Sources[call]
+	}
 	taken := make([]event.Leaf, 0, len(leaves))
 	for len(leaves) > 0 {
 		name, trait := firstTrait(leaves)
 		leaves = leaves[len(trait):]
-		switch current, ok := s.stampOf(person, name); {
-		case ok && st.before(current) && name != ConsentTrait: // a later call was applied before this one
-		case name != ConsentTrait && !s.fits(person, name, trait):
-			leftOut = append(leftOut, name)
-		default:
-			s.assign(person, name, trait, s.newStamp(st))
-			taken = append(taken, trait...)
+		if name != ConsentTrait {
+			if current, ok := s.stampOf(person, name); ok && st.before(current) {
+				continue // a later call was applied before this one
+			}
+			if limit := s.limitOf(q, st.source, person, name, trait); limit != noLimit {
+				leftOut = append(leftOut, LeftOut{name, limit})
+				continue
+			}
 		}
+		s.assign(person, name, trait, s.newStamp(st))
+		taken = append(taken, trait...)
 	}
 	if len(taken) > 0 {
 		s.logSet(person, st, taken)
@@ -161,33 +173,6 @@ func (s *TraitStore) stampOf(person uint32, name string) (st stamp, ok bool) {
 	return stamp{}, false
 }
 
-// fits reports whether the limits allow replacing a trait.
-func (s *TraitStore) fits(person uint32, name string, trait []event.Leaf) bool {
-	var have held
-	if int(person) < len(s.persons) {
-		have = s.persons[person]
-	}
-	for _, c := range s.names[name] {
-		if x := c.get(person); x.value != 0 {
-			have.values--
-			have.bytes -= uint32(s.size(x))
-		}
-	}
-	fresh, bytes := 0, 0
-	for i := range trait {
-		size := valueSize(&trait[i])
-		if size > MaxTraitValueBytes {
-			return false
-		}
-		bytes += size
-		if c := s.byPath[trait[i].Path]; c == nil || c.live == 0 {
-			fresh++
-		}
-	}
-	return int(have.values)+len(trait) <= MaxTraitsPerPerson && int(have.bytes)+bytes <= MaxTraitBytesPerPerson &&
-		s.paths+fresh <= MaxTraitPaths && s.bytes+int64(bytes)+cellBytes*int64(len(trait)) <= maxBytes
-}
-
 func (s *TraitStore) size(x cell) int { return len(s.values.Text(x.value-1)) - 1 }
 
 // assign replaces a person's trait.
@@ -218,6 +203,9 @@ func (s *TraitStore) column(path string) *column {
 		s.byPath[path] = c
 		name := nameOf(path)
 		s.names[name] = append(s.names[name], c)
+		if IsInternal(path) {
+			s.internal = append(s.internal, c)
+		}
 	}
 	return c
 }
@@ -228,6 +216,7 @@ func (s *TraitStore) put(c *column, person uint32, x cell) {
 		s.paths++
 	}
 	c.set(person, x)
+	s.charge(c, x, 1)
 	for int(person) >= len(s.persons) {
 		s.persons = append(s.persons, held{})
 	}
@@ -244,6 +233,7 @@ func (s *TraitStore) remove(c *column, person uint32) {
 		return
 	}
 	c.set(person, cell{})
+	s.charge(c, x, -1)
 	if c.live == 0 {
 		s.paths--
 	}

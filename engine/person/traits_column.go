@@ -21,6 +21,8 @@ type column struct {
 	top    uint32 // no person above it ever had a value
 	few    map[uint32]cell
 	many   []cell // replaces few
+
+	bySource map[Source]int // number of values
 }
 
 const (

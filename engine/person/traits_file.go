@@ -26,6 +26,8 @@ import (
 //	3 from, to                                                    merge of two persons
 //	4 n, n x value text; n, n x (time (varint), seq)              all values and stamps
 //	5 path, n, n x (gap to the previous person, value, stamp)     a whole column
+//	6 source, and the rest of 2                                   traits set by a call of a source
+//	7 source of each stamp                                        follows 4 if any has one
 var traitFormat = frame.Journal{Magic: "SPOORTRT", Version: 1}
 
 const (
@@ -34,6 +36,9 @@ const (
 	opJoin   = 3
 	opTables = 4
 	opColumn = 5
+
+	opSourceSet = 6
+	opSources   = 7
 
 	// Operations are kept up to this size even if there is little else.
 	minJournal = 1 << 20
@@ -121,7 +126,12 @@ func (s *TraitStore) logSet(person uint32, st stamp, leaves []event.Leaf) {
 			c.logged = true
 		}
 	}
-	s.ops = binary.AppendUvarint(append(s.ops, opSet), uint64(person))
+	if st.source == 0 {
+		s.ops = append(s.ops, opSet)
+	} else {
+		s.ops = binary.AppendUvarint(append(s.ops, opSourceSet), uint64(st.source))
+	}
+	s.ops = binary.AppendUvarint(s.ops, uint64(person))
 	s.ops = binary.AppendUvarint(binary.AppendVarint(s.ops, st.time), st.seq)
 	s.ops = binary.AppendUvarint(s.ops, uint64(len(leaves)))
 	for i := range leaves {
@@ -180,6 +190,12 @@ func (s *TraitStore) compact(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(s.stamps)))
 	for _, st := range s.stamps {
 		dst = binary.AppendUvarint(binary.AppendVarint(dst, st.time), st.seq)
+	}
+	if len(s.usage) > 0 {
+		dst = append(dst, opSources)
+		for _, st := range s.stamps {
+			dst = binary.AppendUvarint(dst, uint64(st.source))
+		}
 	}
 	return append(dst, columns...)
 }

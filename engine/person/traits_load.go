@@ -61,7 +61,17 @@ func (r *reader) op() {
 			s.column(string(str)).logged = true
 		}
 	case opSet:
-		r.set()
+		r.set(0)
+	case opSourceSet:
+		r.set(Source(r.Uvarint()))
+	case opSources:
+		if s.paths > 0 {
+			r.Failf("sources are only allowed before values")
+			return
+		}
+		for i := range s.stamps {
+			s.stamps[i].source = Source(r.Uvarint())
+		}
 	case opJoin:
 		from, to := r.below(r.persons, "person"), r.below(r.persons, "person")
 		if r.Err() == nil && from == to {
@@ -79,10 +89,10 @@ func (r *reader) op() {
 	}
 }
 
-func (r *reader) set() {
+func (r *reader) set(source Source) {
 	s := r.s
 	person := uint32(r.below(r.persons, "person"))
-	st := stamp{time: r.Varint(), seq: r.Uvarint()}
+	st := stamp{time: r.Varint(), seq: r.Uvarint(), source: source}
 	leaves := make([]event.Leaf, 0, 16)
 	for range r.Count(len(r.Rest())) {
 		number, value := r.below(uint64(len(s.columns)), "path"), r.Prefixed()

@@ -97,7 +97,7 @@ func TestRandomCallsAndMergesAgreeWithAModelAndSurviveEveryCheckpoint(t *testing
 				c := call{person: p, time: int64(r.IntN(6))}
 				require.NoError(t, json.Unmarshal([]byte(o), &c.traits))
 				require.True(t, s.At(index+1))
-				require.Empty(t, s.Set(p, c.time, 0, leaves(t, o)))
+				require.Empty(t, s.Set(nil, p, c.time, 0, leaves(t, o)))
 				said = append(said, c)
 			}
 		}
@@ -131,22 +131,22 @@ func TestRandomCallsAndMergesAgreeWithAModelAndSurviveEveryCheckpoint(t *testing
 func TestWhoCameFirstKeepsWhatTheBoundsAllow(t *testing.T) {
 	s := NewTraitStore()
 	s.At(1)
-	require.Equal(t, []string{"long"}, s.Set(1, 1, 0, leaves(t, `{"long":"`+strings.Repeat("x", MaxTraitValueBytes+1)+`","short":"x"}`)))
+	require.Equal(t, []LeftOut{{"long", StoreLimit}}, s.Set(nil, 1, 1, 0, leaves(t, `{"long":"`+strings.Repeat("x", MaxTraitValueBytes+1)+`","short":"x"}`)))
 	require.Equal(t, `{"short":"x"}`, object(s, 1))
 	for i := range MaxTraitsPerPerson {
-		s.Set(2, 1, 0, leaves(t, fmt.Sprintf(`{"t%d":1}`, i)))
+		s.Set(nil, 2, 1, 0, leaves(t, fmt.Sprintf(`{"t%d":1}`, i)))
 	}
-	require.Equal(t, []string{"more"}, s.Set(2, 1, 0, leaves(t, `{"more":1}`)))
-	require.Empty(t, s.Set(2, 2, 0, leaves(t, `{"t0":{"one":2}}`)), "in place of one there is room for one")
-	require.Equal(t, []string{"t1"}, s.Set(2, 2, 0, leaves(t, `{"t1":{"one":2,"two":3}}`)))
+	require.Equal(t, []LeftOut{{"more", StoreLimit}}, s.Set(nil, 2, 1, 0, leaves(t, `{"more":1}`)))
+	require.Empty(t, s.Set(nil, 2, 2, 0, leaves(t, `{"t0":{"one":2}}`)), "in place of one there is room for one")
+	require.Equal(t, []LeftOut{{"t1", StoreLimit}}, s.Set(nil, 2, 2, 0, leaves(t, `{"t1":{"one":2,"two":3}}`)))
 	for i := s.paths; i < MaxTraitPaths; i++ {
-		require.Empty(t, s.Set(uint32(3+i%2), 1, 0, leaves(t, fmt.Sprintf(`{"p%d":1}`, i))))
+		require.Empty(t, s.Set(nil, uint32(3+i%2), 1, 0, leaves(t, fmt.Sprintf(`{"p%d":1}`, i))))
 	}
-	require.Equal(t, []string{"fresh"}, s.Set(7, 1, 0, leaves(t, `{"fresh":1,"short":"y"}`)))
+	require.Equal(t, []LeftOut{{"fresh", StoreLimit}}, s.Set(nil, 7, 1, 0, leaves(t, `{"fresh":1,"short":"y"}`)))
 	require.Equal(t, `{"short":"y"}`, object(s, 7))
 	s.Erase(7)
 	s.Erase(1)
-	require.Empty(t, s.Set(8, 1, 0, leaves(t, `{"fresh":1}`)), "a path that nobody has is free")
+	require.Empty(t, s.Set(nil, 8, 1, 0, leaves(t, `{"fresh":1}`)), "a path that nobody has is free")
 }
 
 func TestWhatIsErasedIsInNoFile(t *testing.T) {
@@ -154,8 +154,8 @@ func TestWhatIsErasedIsInNoFile(t *testing.T) {
 	fsys := vfs.NewMem()
 	file := frame.File{}
 	s.At(1)
-	s.Set(1, 1, 0, leaves(t, `{"secret-path":"secret-value"}`))
-	s.Set(2, 1, 0, leaves(t, `{"plan":"pro"}`))
+	s.Set(nil, 1, 1, 0, leaves(t, `{"secret-path":"secret-value"}`))
+	s.Set(nil, 2, 1, 0, leaves(t, `{"plan":"pro"}`))
 	saved(t, fsys, s, &file)
 	s.Erase(1)
 	again := saved(t, fsys, s, &file)
@@ -172,7 +172,7 @@ func TestAFileThatIsWrittenAnewStaysInBounds(t *testing.T) {
 	file := frame.File{}
 	for i := range uint64(60_000) {
 		s.At(i + 1)
-		s.Set(uint32(i%50), int64(i), 0, leaves(t, fmt.Sprintf(`{"seen":"%020d"}`, i)))
+		s.Set(nil, uint32(i%50), int64(i), 0, leaves(t, fmt.Sprintf(`{"seen":"%020d"}`, i)))
 		if i%1000 == 999 {
 			saved(t, fsys, s, &file)
 			require.Less(t, file.Bytes, int64(2*minJournal))
@@ -209,8 +209,8 @@ func TestCallsComeBackFromTheirLogEntry(t *testing.T) {
 func FuzzLoadingAnythingIsAnErrorAtMost(f *testing.F) {
 	s := NewTraitStore()
 	s.At(1)
-	s.Set(1, 1, 0, leaves(f, `{"a":{"b":1},"t":"x"}`))
-	s.Set(2, 1, 1, leaves(f, `{"t":"y"}`))
+	s.Set(nil, 1, 1, 0, leaves(f, `{"a":{"b":1},"t":"x"}`))
+	s.Set(nil, 2, 1, 1, leaves(f, `{"t":"y"}`))
 	s.Join(1, 2)
 	f.Add(s.Take().body)
 	s.rewrite, s.dirty = true, true

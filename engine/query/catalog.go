@@ -136,27 +136,12 @@ func (c *Catalog) present(s *segment.Section, col segment.Column) (n int, err er
 	if !some {
 		return col.Present(), nil
 	}
-	var x segment.Scratch
-	count := func(has func(row int) bool) {
-		for row := range s.Rows() {
-			if left.Has(row) && has(row) {
-				n++
-			}
+	var v segment.Values
+	err = col.Read(&v, 0, s.Rows(), &segment.Scratch{})
+	for _, row := range v.Rows {
+		if left.Has(int(row)) {
+			n++
 		}
-	}
-	switch col.Kind() {
-	case batch.KindNumber:
-		nums := make([]float64, s.Rows())
-		err = col.Numbers(nums, 0, len(nums), &x)
-		count(func(row int) bool { return nums[row] == nums[row] })
-	case batch.KindInt:
-		ints, has := make([]int64, s.Rows()), make([]bool, s.Rows())
-		err = col.Ints(ints, has, 0, len(ints), &x)
-		count(func(row int) bool { return has[row] })
-	default:
-		codes := make([]uint32, s.Rows())
-		_, err = col.Codes(codes, 0, len(codes), &x)
-		count(func(row int) bool { return codes[row] != 0 })
 	}
 	return n, err
 }
@@ -226,7 +211,11 @@ func (c *Catalog) Describe(event string) []CatalogField { return c.describe(even
 func (c *Catalog) Kinds() []CatalogField { return c.describe("", "", false) }
 
 func (c *Catalog) describe(event, prefix string, examples bool) []CatalogField {
-	present, kinds := map[string]int{}, map[string][]string{}
+	type tally struct {
+		present int
+		kinds   uint8 // a bit for each batch.Kind
+	}
+	found := map[string]tally{}
 	rows := 0
 	for _, e := range c.of(event) {
 		for _, s := range e.samples() {
@@ -248,22 +237,27 @@ func (c *Catalog) describe(event, prefix string, examples bool) []CatalogField {
 				if err != nil || n == 0 {
 					continue
 				}
-				present[path] += n
-				if k := kindNames[col.Kind()]; !slices.Contains(kinds[path], k) {
-					kinds[path] = append(kinds[path], k)
-				}
+				before := found[path]
+				found[path] = tally{before.present + n, before.kinds | 1<<col.Kind()}
 			}
 		}
 	}
-	out := make([]CatalogField, 0, len(present))
-	for path, n := range present {
-		f := CatalogField{Path: path, Kinds: kinds[path], Share: float64(n) / float64(max(rows, 1))}
-		slices.Sort(f.Kinds)
-		out = append(out, f)
+	out := make([]CatalogField, 0, len(found))
+	for path, t := range found {
+		out = append(out, CatalogField{Path: path, Share: float64(t.present) / float64(max(rows, 1))})
 	}
 	slices.SortFunc(out, func(a, b CatalogField) int {
 		return cmp.Or(cmp.Compare(b.Share, a.Share), strings.Compare(a.Path, b.Path))
 	})
+	out = out[:min(len(out), maxFields)]
+	for i := range out {
+		for kind, name := range kindNames {
+			if found[out[i].Path].kinds>>kind&1 != 0 && !slices.Contains(out[i].Kinds, name) {
+				out[i].Kinds = append(out[i].Kinds, name)
+			}
+		}
+		slices.Sort(out[i].Kinds)
+	}
 	if examples {
 		for i := range out[:min(len(out), maxWithExamples)] {
 			out[i].Examples = c.examples(event, out[i].Path)
@@ -271,6 +265,9 @@ func (c *Catalog) describe(event, prefix string, examples bool) []CatalogField {
 	}
 	return append(out, c.traits(prefix, examples)...)
 }
+
+// maxFields is how many fields of events are listed at most: the most frequent ones. Others are found by their prefix.
+const maxFields = 5000
 
 // maxWithExamples is how many fields have examples: the most frequent ones. More fields than that are a mistake, such as ids in
 // the names of properties.

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -15,7 +15,6 @@ import (
 	"spoor/engine/query/parser"
 	"spoor/engine/query/scan"
 	"spoor/segment"
-	"spoor/segment/batch"
 	"spoor/server/archive/parquet"
 )
 
@@ -193,29 +192,17 @@ func countPaths(s *segment.Section, left scan.Bits, paths parquet.Paths) error {
 	return nil
 }
 
-// hasValueIn reports whether one of some rows has a value in a column of texts, numbers or booleans.
+// hasValueIn reports whether one of some rows has a value in a column.
 func hasValueIn(col segment.Column, rows scan.Bits) (bool, error) {
 	var x segment.Scratch
+	var v segment.Values
 	all := col.Section().Rows()
-	numbers := make([]float64, min(all, whoRows))
-	codes := make([]uint32, len(numbers))
-	isNumber := col.Kind() == batch.KindNumber
 	for from := 0; from < all; from += whoRows {
-		to := min(from+whoRows, all)
-		var err error
-		if isNumber {
-			err = col.Numbers(numbers[:to-from], from, to, &x)
-		} else {
-			_, err = col.Codes(codes[:to-from], from, to, &x)
-		}
-		if err != nil {
+		if err := col.Read(&v, from, min(from+whoRows, all), &x); err != nil {
 			return false, err
 		}
-		for i := range to - from {
-			hasValue := codes[i] != 0 || isNumber && !math.IsNaN(numbers[i])
-			if hasValue && rows.Has(from+i) {
-				return true, nil
-			}
+		if slices.ContainsFunc(v.Rows, func(row uint32) bool { return rows.Has(int(row)) }) {
+			return true, nil
 		}
 	}
 	return false, nil

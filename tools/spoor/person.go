@@ -1,10 +1,17 @@
 package main
 
-import "context"
+import (
+	"context"
+	"fmt"
+	"net/http"
 
-// PersonCmd groups the commands that change the identity graph.
+	"spoor/tools/internal/client"
+)
+
+// PersonCmd groups the commands that change the identity graph and traits.
 type PersonCmd struct {
-	Unlink personUnlink `cmd:"" help:"Separate a user from one or all devices."`
+	Unlink       personUnlink       `cmd:"" help:"Separate a user from one or all devices."`
+	DeleteTraits personDeleteTraits `cmd:"" help:"Delete traits of all persons, to free their names."`
 }
 
 type personUnlink struct {
@@ -33,4 +40,44 @@ Examples:
 func (x *personUnlink) Run(ctx context.Context, env *environment) error {
 	flags := eraseFlags{Reference: x.Reference, DryRun: x.DryRun, Yes: x.Yes, jsonFlag: x.jsonFlag}
 	return flags.send(ctx, env, erasureRequest{Kind: "unlink", User: x.User, AnonymousID: x.Device})
+}
+
+type personDeleteTraits struct {
+	Prefix     string `help:"Only traits whose name begins with this." placeholder:"TEXT"`
+	Source     string `help:"Only values that this source has set." placeholder:"NAME"`
+	MaxPersons int    `help:"Only traits that at most so many persons have." placeholder:"N"`
+	Yes        bool   `help:"Delete them. Without it, only show what would be deleted."`
+	jsonFlag
+}
+
+// Help implements kong.HelpProvider.
+func (personDeleteTraits) Help() string {
+	return `Use it when a source has used up its quota with names that nobody needs. Consent and the variants of experiments are never deleted.
+
+Examples:
+
+    spoor person delete-traits --prefix cart_
+    spoor person delete-traits --source web --max-persons 1 --yes`
+}
+
+// Run implements the command.
+func (x *personDeleteTraits) Run(ctx context.Context, env *environment) error {
+	args := nonEmpty(map[string]string{"prefix": x.Prefix, "source": x.Source})
+	if x.MaxPersons != 0 {
+		args.Set("max_persons", fmt.Sprint(x.MaxPersons))
+	}
+	verb := "Deleted"
+	if !x.Yes {
+		args.Set("dry_run", "1")
+		verb = "With --yes, this deletes"
+	}
+	var r struct {
+		Names, Values int
+		Examples      []string
+	}
+	if done, err := x.ask(ctx, env, client.Request{Method: http.MethodDelete, Path: "/api/traits", Args: args}, &r); done {
+		return err
+	}
+	env.printf("%s %d values of %d traits, such as %q\n", verb, r.Values, r.Names, r.Examples[:min(len(r.Examples), 10)])
+	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"spoor/tools/internal/client"
 )
@@ -30,6 +31,11 @@ func (x *QualityCmd) Run(ctx context.Context, env *environment) error {
 		}
 		Sources []struct{ Source, Latest, Watermark string }
 
+		Quotas []struct {
+			Source, Quota         string
+			Used, Limit, Rejected int64
+			Examples              []string
+		}
 		SharedUsers []struct {
 			UserID  string
 			Devices int
@@ -60,6 +66,14 @@ func (x *QualityCmd) Run(ctx context.Context, env *environment) error {
 		name := cmp.Or(s.Source, "(no source)")
 		env.printf("%s: last event received %s, 99 %% complete up to %s\n", name, s.Latest,
 			cmp.Or(s.Watermark, "unknown"))
+	}
+	for _, q := range r.Quotas {
+		remedy := "then run spoor dlq replay --reason quota_exceeded"
+		if strings.HasPrefix(q.Quota, "trait") {
+			remedy = "or run spoor person delete-traits"
+		}
+		env.printf("%s has used %d of its %d %s, with %d rejected, such as %q. Send IDs as values instead of names, or raise quotas.%s in the policy, %s\n",
+			cmp.Or(q.Source, "(no source)"), q.Used, q.Limit, q.Quota, q.Rejected, q.Examples, q.Quota, remedy)
 	}
 	for _, user := range r.SharedUsers {
 		env.printf("userId %q has %d devices and links no more. If it is a shared account, add it to sharedAccounts in the policy. If it identifies nobody: spoor person unlink %q\n",

@@ -755,15 +755,22 @@ func (t *eventsTable) value(sec *section, row, number int) (event.Leaf, error) {
 func (s *snapshot) member(b *block, f *field, at int) event.Leaf {
 	s.leaves = s.leaves[:0]
 	for i := range b.values {
-		leaf, ok := b.values[i].leaf(at)
-		if !ok {
-			continue
+		if leaf, ok := b.values[i].leaf(at); ok {
+			s.leaves = append(s.leaves, leaf)
 		}
+	}
+	if first, found := slices.BinarySearchFunc(b.shared, at, func(v sharedValue, row int) int { return v.row - row }); found {
+		for i := first; i < len(b.shared) && b.shared[i].row == at; i++ {
+			s.leaves = append(s.leaves, b.shared[i].leaf)
+		}
+		slices.SortStableFunc(s.leaves, func(x, y event.Leaf) int { return strings.Compare(x.Path, y.Path) })
+	}
+	for i := range s.leaves {
+		leaf := &s.leaves[i]
 		if !f.object || leaf.Path == f.path {
-			return leaf
+			return *leaf
 		}
 		leaf.Path = leaf.Path[len(f.path)+1:]
-		s.leaves = append(s.leaves, leaf)
 	}
 	return s.object(s.leaves, len(f.path) > 0 && !strings.Contains(f.path, "."))
 }

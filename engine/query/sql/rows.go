@@ -57,8 +57,21 @@ type block struct {
 	ready  bool
 	values []values // by stored column of the path
 	ids    segment.IDs
-	ints   []int64  // times of receipt
-	codes  []uint32 // references to user and anonymous ids
+	shared []sharedValue // of rare columns, by row and then in the order of columns
+	ints   []int64       // times of receipt
+	codes  []uint32      // references to user and anonymous ids
+}
+
+// sharedValue is a value of a rare column. row counts from the start of the block.
+type sharedValue struct {
+	row  int
+	leaf event.Leaf
+}
+
+// bytes returns about how much memory a block needs.
+func (b *block) bytes() int {
+	const sharedValueBytes = 96
+	return blockBytes*max(len(b.values), 1) + sharedValueBytes*len(b.shared)
 }
 
 // values are the rows of one stored column.
@@ -188,7 +201,7 @@ func (s *snapshot) block(sec *section, fields []field, number, row int) (*block,
 	}
 	decoded.ready = true
 	*b = decoded
-	return b, s.hold(blockBytes * max(len(b.values), 1))
+	return b, s.hold(b.bytes())
 }
 
 // forget drops a decoded block of all fields.
@@ -199,7 +212,7 @@ func (s *snapshot) forget(sec *section, number int) {
 	}
 	for _, blocks := range sec.columns {
 		if blocks != nil && blocks[number].ready {
-			s.held -= blockBytes * max(len(blocks[number].values), 1)
+			s.held -= blocks[number].bytes()
 			blocks[number] = block{}
 		}
 	}
@@ -226,9 +239,20 @@ func (sec *section) storedColumns(f *field) ([]segment.Column, error) {
 
 // decode reads the rows [from, to) of stored columns.
 func (s *snapshot) decode(columns []segment.Column, from, to int) (block, error) {
-	b := block{values: make([]values, len(columns))}
-	for i, c := range columns {
-		v := &b.values[i]
+	var b block
+	var rare segment.Values
+	for _, c := range columns {
+		if c.IsShared() {
+			if err := c.Read(&rare, from, to, &s.scratch); err != nil {
+				return block{}, err
+			}
+			for i, row := range rare.Rows {
+				b.shared = append(b.shared, sharedValue{int(row) - from, event.LeafOfBits(c.Path(), c.Kind(), rare.Bits[i], rare.Strings)})
+			}
+			continue
+		}
+		b.values = append(b.values, values{})
+		v := &b.values[len(b.values)-1]
 		v.path = c.Path()
 		v.kind = c.Kind()
 		var err error
@@ -248,6 +272,7 @@ func (s *snapshot) decode(columns []segment.Column, from, to int) (block, error)
 			return block{}, err
 		}
 	}
+	slices.SortStableFunc(b.shared, func(x, y sharedValue) int { return x.row - y.row })
 	return b, nil
 }
 

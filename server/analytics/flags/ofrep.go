@@ -136,7 +136,7 @@ func (a *API) storeExposures(ctx context.Context, who *Subject, exposures []Expo
 	}
 	r := ingest.NewRequest()
 	defer r.Release()
-	r.Input.Origin = event.Origin{ReceivedAt: a.env.Now().UnixMicro()}
+	r.Input.Origin = event.Origin{ReceivedAt: a.env.Now().UnixMicro(), Internal: true}
 	r.Sender = ingest.Sender{Key: "flags", Source: who.Source}
 	if err := a.intake.StoreEvents(r, batch); err != nil {
 		return err

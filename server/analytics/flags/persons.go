@@ -51,7 +51,7 @@ func (p storedPersons) Assign(ctx context.Context, userID, anonymousID string, t
 		call.Traits = append(call.Traits, event.Leaf{Path: path, Kind: batch.KindString, Text: []byte(value)})
 	}
 	slices.SortFunc(call.Traits, func(a, b event.Leaf) int { return strings.Compare(a.Path, b.Path) })
-	_, _, err := p.Store.Propose(ctx, append(p.Store.AppendGuard(nil), engine.AssignEntry(call)...))
+	_, _, err := p.Store.Propose(ctx, append(p.Store.AppendGuard(p.Store.Quota(person.Quota{})), engine.AssignEntry(call)...))
 	if errors.Is(err, api.ErrOldNodes) {
 		return nil // nobody is in an experiment until all nodes are upgraded
 	}

@@ -559,6 +559,31 @@ paths:
                   events: {type: integer, minimum: 1, maximum: 10000, description: Number of events used.}
                   schema: {$ref: "#/components/schemas/EventSchema"}
         default: {$ref: "#/components/responses/Failure"}
+  /api/traits:
+    delete:
+      operationId: deleteTraits
+      summary: Delete traits of all persons
+      description: "Needs an admin key and at least one filter. Frees the names and the quotas of their sources. Consent and the variants of experiments are never deleted."
+      parameters:
+        - {name: prefix, in: query, schema: {type: string}, description: Only traits whose name begins with this.}
+        - {name: source, in: query, schema: {type: string}, description: Only values that this source has set.}
+        - {name: max_persons, in: query, schema: {type: integer, minimum: 1}, description: Only traits that at most so many persons have.}
+        - {name: dry_run, in: query, schema: {enum: ["1"]}, description: Only report what would be deleted.}
+      responses:
+        "200":
+          description: Deleted.
+          headers: {X-Spoor-Index: {$ref: "#/components/headers/Index"}}
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [names, values, examples]
+                additionalProperties: false
+                properties:
+                  names: {type: integer, minimum: 0}
+                  values: {type: integer, minimum: 0}
+                  examples: {type: array, maxItems: 100, items: {type: string}, description: The first names.}
+        default: {$ref: "#/components/responses/Failure"}
   /api/dlq:
     get:
       operationId: listLetters
@@ -3206,6 +3231,7 @@ paths:
     get:
       operationId: getReady
       summary: Readiness
+      description: Also fails while writes have been waiting for a flush or compaction for 3 seconds.
       security: [{}]
       responses:
         "200": {description: The node serves reads and writes., content: {application/json: {schema: {type: object, required: [status], properties: {status: {const: ready}}}}}}
@@ -3680,6 +3706,16 @@ components:
           type: array
           items: {type: string}
           description: userIds that may link more than 100 devices. At most 16 KiB in all.
+        quotas:
+          type: object
+          description: What each source may add. Names that the project has already always pass.
+          additionalProperties: false
+          properties:
+            eventNames: {type: integer, minimum: 0, default: 5000, description: New event names in a day; 0 means no limit.}
+            propertyNames: {type: integer, minimum: 0, default: 20000, description: New property names in a day; 0 means no limit.}
+            eventDays: {type: integer, minimum: 0, default: 200000, description: "New pairs of event name and past or future date in a day, plus one for every 32 such events; 0 means no limit."}
+            traitNames: {type: integer, minimum: 1, maximum: 50000, default: 2000, description: Trait names in use.}
+            traitBytes: {type: integer, minimum: 0, default: 0, description: Size of all trait values; 0 means a share of the server's memory.}
         unknownEvents: {$ref: "#/components/schemas/Mode"}
         redact:
           type: object
@@ -3819,9 +3855,23 @@ components:
         event: {type: object, description: "The event, redacted."}
     Quality:
       type: object
-      required: [series, sources, sharedUsers]
+      required: [series, sources, sharedUsers, quotas]
       additionalProperties: false
       properties:
+        quotas:
+          type: array
+          description: The quotas of the policy that have rejected something in the current day of a source, or are half used.
+          items:
+            type: object
+            required: [source, quota, used, limit, rejected, examples]
+            additionalProperties: false
+            properties:
+              source: {type: string}
+              quota: {enum: [eventNames, propertyNames, eventDays, traitNames, traitBytes]}
+              used: {type: integer, minimum: 0}
+              limit: {type: integer, minimum: 0}
+              rejected: {type: integer, minimum: 0, description: Events or identify calls.}
+              examples: {type: array, maxItems: 5, items: {type: string}, description: The latest names that were new or rejected.}
         sharedUsers:
           type: array
           maxItems: 100

@@ -36,6 +36,8 @@ type Options struct {
 	Project string
 	Cluster routing.Cluster
 	Ready   func() error // nil as soon as the node serves reads and writes
+	// CheckWrites returns an error while writes are stalled, for /readyz; other routes are still served. It may be nil.
+	CheckWrites func() error
 
 	TLS            *tls.Config
 	TrustedProxies []netip.Prefix
@@ -237,6 +239,11 @@ func (s *Server) getHealth(ctx *fasthttp.RequestCtx, _ Target) error {
 func (s *Server) getReady(ctx *fasthttp.RequestCtx, _ Target) error {
 	if err := s.CheckReady(); err != nil {
 		return err
+	}
+	if s.CheckWrites != nil {
+		if err := s.CheckWrites(); err != nil {
+			return api.Fail(fasthttp.StatusServiceUnavailable, api.CodeNotReady, "this node is not ready: %s", err)
+		}
 	}
 	Respond(ctx, []byte(`{"status":"ready"}`))
 	return nil

@@ -63,6 +63,8 @@ type Store struct {
 	CheckVersion func(entry []byte) error
 	// Guard returns the guard for events and identify calls, which follows from the policy. Set it before the first use.
 	Guard func() *person.Guard
+	// TraitQuota returns the quota for the identify calls of clients, which follows from the policy. Set it before the first use.
+	TraitQuota func() person.Quota
 
 	noAuditUntil atomic.Int64 // nodes are too old for the audit log, in nanoseconds since the Unix epoch
 }
@@ -77,10 +79,34 @@ func New(log Log, db *engine.DB, now func() time.Time) *Store {
 // AppendGuard appends what comes before an entry of events or identify calls: the guard, or nothing while a node is too old for it.
 func (s *Store) AppendGuard(dst []byte) []byte {
 	guarded := engine.AppendGuard(dst, s.Guard())
-	if s.CheckVersion != nil && s.CheckVersion(guarded[len(dst):]) != nil {
+	if !s.Supports(guarded[len(dst):]) {
 		return dst
 	}
 	return guarded
+}
+
+// Quota returns what comes before an entry of identify calls, and before its guard: the quota, or nothing while a node is too old for it.
+func (s *Store) Quota(q person.Quota) []byte {
+	if entry := engine.AppendQuota(nil, &q); s.Supports(entry) {
+		return entry
+	}
+	return nil
+}
+
+// Supports reports whether all nodes know an entry, of which the beginning is enough.
+func (s *Store) Supports(entry []byte) bool {
+	return s.CheckVersion == nil || s.CheckVersion(entry) == nil
+}
+
+// maxStall is how long Apply may wait for the disk before the node stops saying that it is ready.
+const maxStall = 3 * time.Second
+
+// CheckWrites returns an error while writes are stalled.
+func (s *Store) CheckWrites() error {
+	if stalled := s.DB.Stalled(); stalled >= maxStall {
+		return fmt.Errorf("writes have been waiting for a flush or compaction for %s", stalled.Round(time.Second))
+	}
+	return nil
 }
 
 // Leads reports whether this node is ready and the leader of its cluster.
@@ -173,7 +199,7 @@ func (s *Store) commitDocument(ctx context.Context, change docstore.Change) (ind
 	// While a node is too old for conditions, the change has none: the caller has just read the version on the leader, which is
 	// all that older nodes check.
 	entry := engine.IfEntry(change.Replaces, change.Entry())
-	if s.CheckVersion != nil && s.CheckVersion(entry) != nil {
+	if !s.Supports(entry) {
 		entry = change.Entry()
 	}
 	_, index, err = s.Propose(ctx, entry)

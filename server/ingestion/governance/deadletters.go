@@ -16,7 +16,9 @@ import (
 // DeadLetterBounds returns the limits for dead letters from the current policy.
 func (p *Pipeline) DeadLetterBounds(now time.Time) deadletter.Bounds {
 	l := p.current().policy.DeadLetters
-	return deadletter.Bounds{Bytes: l.MaxBytes, Oldest: now.AddDate(0, 0, -l.MaxDays).UnixMicro()}
+	b := deadletter.Bounds{Bytes: l.MaxBytes, Oldest: now.AddDate(0, 0, -l.MaxDays).UnixMicro(), Fair: true}
+	b.Fair = p.store != nil && p.store.Supports(engine.DeadLettersEntry(b, nil))
+	return b
 }
 
 // expireEvery is how often expired dead letters are deleted.

@@ -48,6 +48,7 @@ type Pipeline struct {
 	clock     *enrich.Clock
 	lateness  Lateness
 	board     *QualityStats
+	ledger    ledger // set up by Register
 }
 
 // Stats are counters since the start.

@@ -1,6 +1,7 @@
 package governance
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"spoor/engine/deadletter"
+	"spoor/engine/person"
 	"spoor/engine/schema"
 	"spoor/server/ingestion/governance/enrich"
 	"spoor/server/ingestion/governance/redact"
@@ -31,12 +33,15 @@ type Policy struct {
 	DeadLetters DeadLetterPolicy `json:"letters"`
 	// SharedAccounts are userIds that may link more than person.MaxPlausibleDevices.
 	SharedAccounts []string `json:"sharedAccounts,omitempty"`
+	// Quotas come last, because an earlier version stops reading at what it does not know.
+	Quotas Quotas `json:"quotas"`
 }
 
 // maxSharedAccountBytes limits Policy.SharedAccounts, with a byte between them. Every log entry of events carries them.
 const maxSharedAccountBytes = 16 << 10
 
-// DeadLetterPolicy says how long dead letters are kept. The oldest are deleted first.
+// DeadLetterPolicy says how long dead letters are kept. When they are too large, the oldest of the source with the most
+// bytes are deleted first.
 type DeadLetterPolicy struct {
 	MaxBytes int64 `json:"maxBytes"` // total size, in memory and on disk
 	MaxDays  int   `json:"maxDays"`
@@ -88,6 +93,7 @@ func DefaultPolicy() Policy {
 		Enrich:        enrich.Settings{UserAgent: true, Campaign: true, Country: true},
 		Consent:       ConsentPolicy{Unknown: consentDeny, Action: consentDrop},
 		DeadLetters:   DeadLetterPolicy{MaxBytes: 128 << 20, MaxDays: 30},
+		Quotas:        Quotas{EventNames: 5000, PropertyNames: 20_000, EventDays: 200_000, TraitNames: person.MaxTraitPaths},
 		Redact: Redact{
 			Scope: scopeEnforced, IP: ipTruncate,
 			Email: actMask, Phone: actMask, Card: actMask, IBAN: actMask, JWT: actMask, Keys: actMask,
@@ -119,7 +125,7 @@ func (p *Policy) check() error {
 	if size := len(strings.Join(p.SharedAccounts, ",")); size > maxSharedAccountBytes {
 		return fmt.Errorf("sharedAccounts has %d bytes, the limit is %d", size, maxSharedAccountBytes)
 	}
-	if err := p.Consent.check(); err != nil {
+	if err := cmp.Or(p.Consent.check(), p.Quotas.check()); err != nil {
 		return err
 	}
 	type choice struct {

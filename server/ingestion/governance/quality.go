@@ -19,6 +19,9 @@ const (
 	QualityHours = 48
 	// MaxSeries is the maximum number of pairs of event name and source; the rest share one series.
 	MaxSeries = 2000
+	// Beyond that, reservedSeries more are for sources with fewer than minSourceSeries, which another source has crowded out.
+	reservedSeries  = 500
+	minSourceSeries = 100
 	// Other is the event name of that series.
 	Other = "(other)"
 	// DefaultMaxAhead is how far after its receipt an event's timestamp may be by default.
@@ -164,12 +167,15 @@ func (s *QualitySeries) Duplicates(n int, received int64) {
 
 // QualityStats holds all series. It is safe for concurrent use.
 type QualityStats struct {
-	mu     sync.RWMutex
-	series map[key]*QualitySeries
+	mu       sync.RWMutex
+	series   map[key]*QualitySeries
+	bySource map[string]int // number of series
 }
 
 // NewQualityStats returns empty statistics.
-func NewQualityStats() *QualityStats { return &QualityStats{series: map[key]*QualitySeries{}} }
+func NewQualityStats() *QualityStats {
+	return &QualityStats{series: map[key]*QualitySeries{}, bySource: map[string]int{}}
+}
 
 // Series returns the series of a name and a source, and creates it if needed. It copies the texts.
 func (b *QualityStats) Series(event, source []byte) *QualitySeries {
@@ -185,7 +191,8 @@ func (b *QualityStats) Series(event, source []byte) *QualitySeries {
 	if s := b.series[k]; s != nil {
 		return s
 	}
-	if len(b.series) >= MaxSeries {
+	hasReserve := b.bySource[k.source] < minSourceSeries && len(b.series) < MaxSeries+reservedSeries
+	if len(b.series) >= MaxSeries && !hasReserve {
 		k = key{event: Other}
 		if s := b.series[k]; s != nil {
 			return s
@@ -193,6 +200,7 @@ func (b *QualityStats) Series(event, source []byte) *QualitySeries {
 	}
 	s = &QualitySeries{key: k}
 	b.series[k] = s
+	b.bySource[k.source]++
 	return s
 }
 
@@ -202,6 +210,8 @@ type QualityReport struct {
 	Sources []QualitySourceReport `json:"sources"`
 	// SharedUsers are userIds that link an implausible number of devices.
 	SharedUsers []person.SharedUser `json:"sharedUsers"`
+	// Quotas are those that have rejected something or are half used.
+	Quotas []QuotaUse `json:"quotas"`
 }
 
 // QualitySeriesReport is the total of a series, and its hours.

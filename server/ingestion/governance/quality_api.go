@@ -27,6 +27,7 @@ func (p *Pipeline) getQuality(c *api.Request) (any, error) {
 	report := p.board.Report(QualityFilter{Event: c.Arg("event"), Source: c.Arg("source"), Hours: hours, Points: c.Arg("points") == "1"}, c.Now)
 	shared := p.SharedUsers()
 	report.SharedUsers = append([]person.SharedUser{}, shared[:min(len(shared), maxSharedUsers)]...)
+	report.Quotas = p.quotaUses(c.Arg("source"))
 	return report, nil
 }
 

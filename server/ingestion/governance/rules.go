@@ -2,6 +2,8 @@ package governance
 
 import (
 	"context"
+	"fmt"
+	"hash/maphash"
 	"slices"
 
 	"spoor/engine/erasure"
@@ -46,6 +48,11 @@ func (p *Pipeline) Rules() []docstore.Document {
 func (p *Pipeline) Register(env *platform.Env, exporter export.Exporter, send Resend) {
 	p.store, p.exporter = env.Store, exporter
 	p.store.Guard = func() *person.Guard { return &person.Guard{SharedAccounts: p.current().policy.SharedAccounts} }
+	p.store.TraitQuota = p.traitQuota
+	p.ledger = ledger{seed: maphash.MakeSeed(), uses: map[[2]string]*QuotaUse{}, now: env.Now, exceeded: func(source, quota string) {
+		env.HTTP.Metrics.GetOrCreateCounter(fmt.Sprintf("spoor_quota_exceeded_total{source=%q,quota=%q}", source, quota)).Inc()
+	}}
+	env.OnErasure(p.ledger.forgetExamples)
 	replayDeadLetters := func(r *api.Request) (any, error) { return p.ReplayDeadLetters(r, send) }
 	env.HTTP.Add([]httpd.Route{
 		{Method: "GET", Path: "/api/users/*/consent", Name: "consent", Key: auth.Read, Param: httpd.PersonID, Audit: "user.view_consent", JSON: p.GetConsent},
@@ -61,6 +68,7 @@ func (p *Pipeline) Register(env *platform.Env, exporter export.Exporter, send Re
 		{Method: "PUT", Path: "/api/schemas/*", Name: "schema", Key: auth.Admin, Param: httpd.AnyString, Versioned: true, Audit: "schema.save", JSON: p.PutSchema},
 		{Method: "DELETE", Path: "/api/schemas/*", Name: "schema", Key: auth.Admin, Param: httpd.AnyString, Versioned: true, Audit: "schema.delete", JSON: p.schemas.HandleDelete},
 		{Method: "GET", Path: "/api/quality", Name: "quality", Key: auth.Read, JSON: p.getQuality},
+		{Method: "DELETE", Path: "/api/traits", Name: "traits", Key: auth.Admin, Audit: "trait.delete", JSON: p.deleteTraits},
 		{Method: "GET", Path: "/api/dlq", Name: "dlq", Key: auth.Read, Audit: "dead_letter.view", JSON: p.ListDeadLetters},
 		{Method: "DELETE", Path: "/api/dlq", Name: "dlq", Key: auth.Admin, Audit: "dead_letter.delete", JSON: p.PurgeDeadLetters},
 		{Method: "GET", Path: "/api/dlq/count", Name: "dlq_count", Key: auth.Read, JSON: p.CountDeadLetters},

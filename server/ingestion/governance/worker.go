@@ -20,6 +20,7 @@ const (
 	CodeUnknown   = "unknown_event"
 	CodePersonal  = "personal_data"
 	CodeLate      = "late_event"
+	CodeQuota     = "quota_exceeded"
 	// For events outside of the time for which eventIds are remembered.
 	CodeTooOld      = "too_old"
 	CodeTooFarAhead = "too_far_ahead"
@@ -53,8 +54,8 @@ type worker struct {
 	numRules int
 
 	ips      [4]event.Place
-	names    map[string]map[string]named // by source and event name
-	numNames int                         // in names
+	names    map[string]map[string]*named // by source and event name
+	numNames int                          // in names
 	enrich   enrich.Worker
 	checker  schema.Checker
 	matches  []redact.Match
@@ -62,6 +63,7 @@ type worker struct {
 	noted    QualityEvent
 	counts   bool     // whether the event was not counted before
 	changed  []string // paths of redacted or removed values
+	paths    []string // that may be new
 	refuse   string   // path of personal data that rejects the event
 }
 
@@ -99,6 +101,9 @@ func (w *worker) Govern(d *event.Draft) event.Verdict {
 	} else {
 		v = w.decide(d, s, e)
 	}
+	if v.Reject == nil {
+		v = w.quota(d, n)
+	}
 	w.note(d, n, &v)
 	return v
 }
@@ -112,30 +117,35 @@ func (w *worker) count(n *atomic.Uint64) {
 
 // named holds the rules of an event name and its counters.
 type named struct {
-	rules  *eventRules
-	series *QualitySeries
+	rules   *eventRules
+	series  *QualitySeries
+	isKnown bool // whether the name is not new to the store
+	// day is the last one that has passed the quota, if backdated, the number of events on it since then, is not 0.
+	day       int32
+	backdated int64
 }
 
 // maxNames is the maximum number of cached names.
 const maxNames = 1024
 
 // name returns the rules of the event's name and source.
-func (w *worker) name(d *event.Draft) named {
+func (w *worker) name(d *event.Draft) *named {
 	n, ok := w.names[string(d.Source())][string(d.Name())]
 	if ok {
 		return n
 	}
+	n = &named{}
 	if n.rules = w.snap.events[string(d.Name())]; n.rules == nil {
 		n.rules = w.snap.unknown
 	}
 	n.series = w.pipeline.board.Series(d.Name(), d.Source())
 	if w.names == nil || w.numNames >= maxNames {
-		w.names = map[string]map[string]named{}
+		w.names = map[string]map[string]*named{}
 		w.numNames = 0
 	}
 	ofSource := w.names[string(d.Source())]
 	if ofSource == nil {
-		ofSource = map[string]named{}
+		ofSource = map[string]*named{}
 		w.names[string(d.Source())] = ofSource
 	}
 	ofSource[string(d.Name())] = n
@@ -144,7 +154,7 @@ func (w *worker) name(d *event.Draft) named {
 }
 
 // note counts the event for data quality.
-func (w *worker) note(d *event.Draft, as named, v *event.Verdict) {
+func (w *worker) note(d *event.Draft, as *named, v *event.Verdict) {
 	n, e := &w.noted, as.rules
 	if d.Origin().Again || !w.counts || n.Received == 0 { // already counted when it arrived
 		return

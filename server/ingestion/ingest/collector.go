@@ -89,6 +89,8 @@ type CollectorOptions struct {
 	Governor func() event.Governor
 	// Duplicates is called with each batch that contains duplicates. It must not keep the arguments.
 	Duplicates func(b *batch.Batch, duplicate []bool)
+	// IsBehind reports whether the store will soon make all writes wait; nil means never.
+	IsBehind func() bool
 	// DeadLetterBounds returns which dead letters to keep at a time; default: as many as fit.
 	DeadLetterBounds func(now time.Time) deadletter.Bounds
 }
@@ -204,7 +206,7 @@ func (c *Collector) Stats() Stats {
 	return s
 }
 
-func (c *Collector) enter(r *Request) error {
+func (c *Collector) enter(r *Request, bodyBytes int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -213,6 +215,8 @@ func (c *Collector) enter(r *Request) error {
 	c.inside++
 	r.load = c.fairness.loadOf(r.Sender.Key)
 	r.load.inside++
+	now := c.opts.Elapsed()
+	r.pacing = pacing{isHeavy: c.fairness.weigh(r.load, bodyBytes, now), since: now}
 	return nil
 }
 
@@ -220,10 +224,7 @@ func (c *Collector) leave(r *Request) {
 	c.mu.Lock()
 	c.inside--
 	r.load.inside--
-	if r.paced {
-		r.paced = false
-		c.fairness.awake--
-	}
+	c.fairness.sleep(r)
 	if c.closed && c.inside == 0 {
 		c.drained.Broadcast()
 	}

@@ -47,9 +47,9 @@ func (r *Request) keepDeadLetter(l *event.DeadLetter, why *event.Reject) bool {
 	return true
 }
 
-// addDeadLetters hands the dead letters of a request to the committers. The caller holds mu.
-func (c *Collector) addDeadLetters(r *Request) {
-	for _, bytes := range r.decode.deadLetters {
+// addDeadLetters hands dead letters of a request to the committers. The caller holds mu.
+func (c *Collector) addDeadLetters(r *Request, chunks [][]byte) {
+	for _, bytes := range chunks {
 		if c.deadLetters == nil || len(c.deadLetters.bytes)+len(bytes) > sealDeadLetterBytes {
 			c.deadLetters = &deadLetterChunk{}
 			c.full = append(c.full, entry{deadLetters: c.deadLetters})

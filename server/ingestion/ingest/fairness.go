@@ -25,6 +25,9 @@ type fairness struct {
 	waking []*keyLoad // keys with requests to answer, the next one first
 	awake  int        // requests that wakeLoop has answered and that have not left yet
 	wake   sync.Cond  // waking has an element, or the collector was closed
+
+	light   *keyLoad // of the last request that was not heavy, see pacing
+	lightAt time.Duration
 }
 
 // keyLoad counts the requests of one key in the collector.
@@ -33,6 +36,9 @@ type keyLoad struct {
 	gathered int        // of those, decoded and waiting for the log
 	recent   int        // recent maximum of inside, in sixteenths
 	decided  []*Request // to be answered by wakeLoop
+
+	bytes   int // of recent bodies, as of weighed
+	weighed time.Duration
 }
 
 const (
@@ -123,6 +129,14 @@ func (c *Collector) answer(r *Request) {
 	c.mu.Unlock()
 	if !paced {
 		r.commit.done <- struct{}{}
+	}
+}
+
+// sleep makes room for wakeLoop to answer another request in place of r.
+func (f *fairness) sleep(r *Request) {
+	if r.paced {
+		r.paced = false
+		f.awake--
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"spoor/engine/event"
 	"spoor/engine/person"
 )
@@ -31,8 +33,8 @@ type IdentifyCall struct {
 	Withheld []string // see IdentifyGovernor
 }
 
-// ReadIdentify reads an identify call. received is the time of its arrival in microseconds. It replaces
-// a missing time, and a time in the future, which would win over every later call. The call is valid
+// ReadIdentify reads an identify call, with the source that it claims. received is the time of its arrival in
+// microseconds. It replaces a missing time, and a time in the future, which would win over every later call. The call is valid
 // until the next use of the decoder. A nil govern allows everything.
 func ReadIdentify(d *event.Decoder, data []byte, received int64, govern IdentifyGovernor) (
 	call IdentifyCall, rej *event.Reject,
@@ -44,6 +46,10 @@ func ReadIdentify(d *event.Decoder, data []byte, received int64, govern Identify
 	call.IdentifyCall = person.IdentifyCall{
 		UserID: decoded.UserID, AnonymousID: decoded.AnonymousID, Time: received,
 		Traits: decoded.Traits,
+	}
+	if decoded.Source != nil {
+		source, _ := jsontext.AppendUnquote(nil, decoded.Source) // anything but a string is no source
+		call.Source = string(source)
 	}
 	if decoded.HasTime {
 		call.Time = min(decoded.Time, received)
@@ -109,6 +115,7 @@ func CloneIdentify(c *person.IdentifyCall) person.IdentifyCall {
 		UserID:      bytes.Clone(c.UserID),
 		AnonymousID: bytes.Clone(c.AnonymousID),
 		Time:        c.Time,
+		Source:      c.Source,
 		Traits:      slices.Clone(c.Traits),
 	}
 	for i := range clone.Traits {

@@ -24,6 +24,7 @@ type Request struct {
 	collector *Collector
 	load      *keyLoad // of Sender.Key, while the request is inside the collector
 	paced     bool     // it counts in fairness.awake
+	pacing    pacing
 	decode    decodeState
 	commit    commitState
 }
@@ -37,7 +38,7 @@ type Input struct {
 	Counted int
 	// Identify takes the identify calls of a batch; nil rejects them.
 	Identify IdentifyReader
-	// Decoded is called once, as soon as the body is not needed any more; nil for nothing.
+	// Decoded is called once, when the request needs no more CPU or begins to give way to others; nil for nothing.
 	Decoded func()
 }
 
@@ -74,6 +75,7 @@ type decodeState struct {
 	sealedRows  int      // rows in them
 	deadLetters [][]byte // dead letters, in chunks
 	identified  []int    // positions of identify calls in the body
+	hasReleased bool     // Input.Decoded was called
 	watched     bool     // Input.Identify gets all further events
 
 	onItem func(event.Item) error // the method addItem, bound once
@@ -130,7 +132,7 @@ var errBuilderFull = errors.New("the shared batch is full")
 // StoreEvent stores the single event in body and returns when it is durable. If the event is rejected,
 // Result.Rejected has one element and the error is nil.
 func (r *Request) StoreEvent(c *Collector, body []byte) error {
-	if err := r.begin(c); err != nil {
+	if err := r.begin(c, len(body)); err != nil {
 		return err
 	}
 	defer c.leave(r)
@@ -178,7 +180,7 @@ func (r *Request) addOne(body []byte) (row int, rej *event.Reject) {
 // when they are durable. An error of type *event.Reject says where the body is not JSON; nothing is
 // stored then. After other errors, Result counts what may be stored already.
 func (r *Request) StoreBatch(c *Collector, body []byte) error {
-	if err := r.begin(c); err != nil {
+	if err := r.begin(c, len(body)); err != nil {
 		return err
 	}
 	defer c.leave(r)
@@ -269,6 +271,9 @@ func (r *Request) addItem(it event.Item) error {
 	if d.ownBuilder && d.builder.isFull() {
 		r.seal()
 	}
+	if d.ownBuilder {
+		r.paceDecoding(len(it.Raw))
+	}
 	return nil
 }
 
@@ -334,8 +339,8 @@ func cloneCodes(c batch.Codes) batch.Codes {
 	}}
 }
 
-func (r *Request) begin(c *Collector) error {
-	if err := c.enter(r); err != nil {
+func (r *Request) begin(c *Collector, bodyBytes int) error {
+	if err := c.enter(r, bodyBytes); err != nil {
 		if r.Input.Decoded != nil {
 			r.Input.Decoded()
 		}
@@ -350,6 +355,7 @@ func (r *Request) begin(c *Collector) error {
 func (r *Request) takeBuilder(own bool) {
 	r.collector.decoders <- struct{}{}
 	r.useBuilder(own)
+	r.pacing.since = r.collector.opts.Elapsed()
 }
 
 // takeOwnBuilder replaces a shared builder that is too full.
@@ -387,9 +393,14 @@ func (r *Request) abort() {
 }
 
 func (r *Request) endDecoding() {
-	<-r.collector.decoders
 	r.decode.builder = nil
-	if r.Input.Decoded != nil {
+	r.releaseCPU()
+}
+
+func (r *Request) releaseCPU() {
+	<-r.collector.decoders
+	if r.Input.Decoded != nil && !r.decode.hasReleased {
+		r.decode.hasReleased = true
 		r.Input.Decoded()
 	}
 }
@@ -398,6 +409,9 @@ func (r *Request) endDecoding() {
 func (r *Request) commitParts() error {
 	c := r.collector
 	d := &r.decode
+	if d.ownBuilder && r.givesWay() {
+		r.commitPaced()
+	}
 	b := d.builder
 	rows := b.dec.Rows() - d.firstRow
 	parts := len(d.sealed) + len(d.deadLetters)
@@ -410,7 +424,7 @@ func (r *Request) commitParts() error {
 	if rows > 0 {
 		r.load.gathered++
 	}
-	c.addDeadLetters(r)
+	c.addDeadLetters(r, d.deadLetters)
 	c.full = append(c.full, d.sealed...)
 	if d.ownBuilder {
 		c.giveBackFull(b)
@@ -423,6 +437,7 @@ func (r *Request) commitParts() error {
 	if parts > 0 {
 		<-r.commit.done
 	}
+	r.awaitStore()
 	r.Result.addRefused(r.commit.refused, d.identified)
 	return r.commit.err
 }

@@ -1,6 +1,7 @@
 package intake
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -124,9 +125,16 @@ func (in *Intake) Store(r *ingest.Request, data []byte) error {
 	}
 	err = identify.All(func(e *ingest.IdentifyEntry) error {
 		return in.RetryWhileBusy(func() error {
+			if !r.Input.Origin.Collected { // otherwise, a collector has named the source
+				for i := range e.Calls {
+					e.Calls[i].Source = r.Sender.Source
+				}
+			}
 			results, index, err := in.commitCalls(e.Calls)
 			if err == nil {
-				r.Result.AddIdentified(e.Index, func(call int) *event.Reject { return rejections[results[call].Refused] }, index)
+				r.Result.AddIdentified(e.Index, func(call int) *event.Reject {
+					return cmp.Or(rejections[results[call].Refused], in.Governance.TraitsOverQuota(e.Calls[call].Source, results[call].LeftOut))
+				}, index)
 			}
 			return err
 		})

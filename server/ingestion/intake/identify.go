@@ -99,6 +99,7 @@ func (in *Intake) identify(ctx *fasthttp.RequestCtx, to httpd.Target,
 	if err != nil {
 		return err
 	}
+	call.Source = httpd.CallerOf(ctx).Source()
 	results, index, err := in.commitCalls([]person.IdentifyCall{call})
 	switch {
 	case err != nil:
@@ -110,6 +111,9 @@ func (in *Intake) identify(ctx *fasthttp.RequestCtx, to httpd.Target,
 	}
 	linked, leftOut := results[0].Linked, results[0].LeftOut
 	response := identifyResponse{Stored: len(call.Traits) > 0}
+	if rej := in.Governance.TraitsOverQuota(call.Source, leftOut); rej != nil {
+		response.Warnings = append(response.Warnings, rej.Message)
+	}
 	if httpd.CallerOf(ctx).AppendsOnly() || in.env.Store == nil { // a write key must not find out whose id this is, and a collector does not know
 		response.Stored = true
 		return httpd.RespondJSON(ctx, response)
@@ -127,11 +131,14 @@ func (in *Intake) identify(ctx *fasthttp.RequestCtx, to httpd.Target,
 	if !linked {
 		response.Warnings = append(response.Warnings, in.whyNotLinked(string(call.UserID), anonymousID))
 	}
-	for _, name := range leftOut {
+	for _, trait := range leftOut {
+		if trait.Limit != person.StoreLimit {
+			continue
+		}
 		response.Warnings = append(response.Warnings,
 			fmt.Sprintf("the trait %q was not stored. Limits: %d bytes per value, %d values and %d bytes of text per person, %d trait names in all",
-				api.Quoted(name), person.MaxTraitValueBytes, person.MaxTraitsPerPerson, person.MaxTraitBytesPerPerson,
-				person.MaxTraitPaths))
+				api.Quoted(trait.Name), person.MaxTraitValueBytes, person.MaxTraitsPerPerson, person.MaxTraitBytesPerPerson,
+				person.MaxTraitPathsOfAll))
 	}
 	return httpd.RespondJSON(ctx, response)
 }

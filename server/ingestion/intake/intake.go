@@ -68,6 +68,7 @@ func Register(env *platform.Env, log Log, opts Options) *Intake {
 		Governor:         rules.Governor,
 		DeadLetterBounds: rules.DeadLetterBounds,
 		Duplicates:       rules.Duplicates,
+		IsBehind:         func() bool { return env.Store != nil && env.Store.DB.IsBehind() },
 	})
 	in.addMetrics()
 	env.HTTP.OnRefusedWrite = in.noteRefusal

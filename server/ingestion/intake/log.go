@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"spoor/engine"
@@ -163,24 +162,26 @@ func (l *StoreLog) CommitDeadLetters(ctx context.Context, bounds deadletter.Boun
 // Identify implements Log. It leaves out consent and assignments.
 func (l *StoreLog) Identify(ctx context.Context, calls []person.IdentifyCall) (results []engine.IdentifyResult, index uint64, err error) {
 	kept := make([]person.IdentifyCall, len(calls))
-	reserved := make([][]string, len(calls))
+	reserved := make([][]person.LeftOut, len(calls))
+	quota := l.store.TraitQuota()
 	for i := range calls {
 		kept[i], reserved[i] = withoutReserved(&calls[i])
+		quota.Sources = append(quota.Sources, person.SourceOf(calls[i].Source))
 	}
-	results, index, err = l.commitCalls(ctx, l.store.AppendGuard(nil), kept)
+	results, index, err = l.commitCalls(ctx, l.store.AppendGuard(l.store.Quota(quota)), kept)
 	for i := range results {
 		results[i].LeftOut = append(reserved[i], results[i].LeftOut...)
 	}
 	return results, index, err
 }
 
-// RestorePersons is like Identify, but also restores consent, and links any number of devices.
+// RestorePersons is like Identify, but also restores consent, links any number of devices, and counts for no source.
 func (l *StoreLog) RestorePersons(ctx context.Context, calls []person.IdentifyCall) (results []engine.IdentifyResult, index uint64, err error) {
-	return l.commitCalls(ctx, nil, calls)
+	return l.commitCalls(ctx, l.store.Quota(person.Quota{}), calls)
 }
 
-func (l *StoreLog) commitCalls(ctx context.Context, guard []byte, calls []person.IdentifyCall) ([]engine.IdentifyResult, uint64, error) {
-	result, index, err := l.store.Propose(ctx, append(guard, engine.IdentifyEntry(calls...)...))
+func (l *StoreLog) commitCalls(ctx context.Context, prefix []byte, calls []person.IdentifyCall) ([]engine.IdentifyResult, uint64, error) {
+	result, index, err := l.store.Propose(ctx, append(prefix, engine.IdentifyEntry(calls...)...))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -191,13 +192,12 @@ func (l *StoreLog) commitCalls(ctx context.Context, guard []byte, calls []person
 }
 
 // withoutReserved removes the traits from a call that only SetConsent and Assign may set.
-func withoutReserved(call *person.IdentifyCall) (kept person.IdentifyCall, leftOut []string) {
+func withoutReserved(call *person.IdentifyCall) (kept person.IdentifyCall, leftOut []person.LeftOut) {
 	isReserved := func(trait event.Leaf) bool {
-		isConsent := trait.Path == person.ConsentTrait || strings.HasPrefix(trait.Path, person.ConsentTrait+".")
-		if !isConsent && !strings.HasPrefix(trait.Path, person.AssignmentPrefix) {
+		if !person.IsInternal(trait.Path) {
 			return false
 		}
-		name := batch.SplitPath(trait.Path)[0]
+		name := person.LeftOut{Name: batch.SplitPath(trait.Path)[0], Limit: person.StoreLimit}
 		if !slices.Contains(leftOut, name) {
 			leftOut = append(leftOut, name)
 		}

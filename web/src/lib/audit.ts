@@ -54,6 +54,7 @@ const sentences: Record<string, Sentence> = {
   'sql.run': (who) => t(`${who} ran SQL`),
   'event.export': (who) => t(`${who} exported events`),
   'event.watch': (who) => t(`${who} watched events as they arrived`),
+  'trait.delete': (who) => t(`${who} deleted traits of all users`),
   'dead_letter.view': (who) => t(`${who} looked at dead letters`),
   'dead_letter.delete': (who) => t(`${who} deleted dead letters`),
   'dead_letter.replay': (who) => t(`${who} replayed dead letters`),

@@ -35,11 +35,19 @@
     })[]
     sources: { source: string; latest: string }[]
     sharedUsers?: { userId: string; devices: number }[] // not from earlier versions
+    quotas?: { source: string; quota: string; used: number; limit: number; rejected: number; examples: string[] }[]
   }
   const allMetrics = Object.keys(metrics) as Metric[]
   const chartMetrics: Metric[] = ['received', 'duplicates', 'violating', 'refused']
   const tableMetrics = allMetrics.slice(0, 6)
   const maxRows = 200
+  const quotaNames: Record<string, string> = {
+    eventNames: 'New event names',
+    propertyNames: 'New property names',
+    eventDays: 'Past or future dates',
+    traitNames: 'Trait names',
+    traitBytes: 'Bytes of traits',
+  }
 
   const report = new Loader<Report>()
   const refreshInterval = 15_000 // ms
@@ -75,6 +83,25 @@
     <p class="soft">Problems in the events that this server received in the last 24 hours.</p>
   </div>
   <ErrorMessage error={report.error} />
+  {#if report.value?.quotas?.length}
+    <Card
+      title="Sources with too many names"
+      hint="These sources probably put IDs into names. Send IDs as values instead. If the names are intended, raise the quotas in the policy and replay the dead letters. To free trait names, run spoor person delete-traits."
+    >
+      <DataTable
+        label="Sources with too many names"
+        columns={['Source', 'Quota', 'Used', 'Limit', 'Rejected', 'Examples']}
+        rows={report.value.quotas.map((q) => [
+          q.source || t('(not set)'),
+          quotaNames[q.quota] ?? q.quota,
+          q.used,
+          q.limit,
+          q.rejected,
+          q.examples.join(', '),
+        ])}
+      />
+    </Card>
+  {/if}
   {#if report.value && series.length === 0}
     <section class="card"><p>No events received in the last 24 hours.</p></section>
   {:else if report.value}

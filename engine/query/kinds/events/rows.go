@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"sort"
 	"strings"
 	"unsafe"
 
@@ -20,9 +21,8 @@ type RowReader struct {
 	scratch segment.Scratch
 	codes   []uint32
 	users   []uint32
-	nums    []float64
+	values  segment.Values
 	ints    []int64
-	has     []bool
 	strs    []byte // shared by the events that are being read
 
 	chunk int // how many events are read at once
@@ -233,7 +233,7 @@ func (r *RowReader) span(p *scan.Part, columns []segment.Column, from, to int, r
 		return err
 	}
 	for _, c := range columns {
-		if err := r.column(c, from, to, each); err != nil || r.bytes > r.limit {
+		if err := r.column(c, from, to, refs, order, rows); err != nil || r.bytes > r.limit {
 			return err
 		}
 	}
@@ -262,57 +262,30 @@ func (r *RowReader) meta(column func() (segment.Column, bool, error), from, to i
 	return nil
 }
 
-// column adds the values of one column to the rows.
-func (r *RowReader) column(c segment.Column, from, to int, each func(func(*event.Row, int))) error {
-	n := to - from
-	add := func(row *event.Row, l event.Leaf) {
-		l.Path, l.Kind = c.Path(), c.Kind()
-		r.add(row, l)
-	}
-	switch c.Kind() {
-	case batch.KindNumber:
-		r.nums = slices.Grow(r.nums[:0], n)[:n]
-		if err := c.Numbers(r.nums, from, to, &r.scratch); err != nil {
-			return err
-		}
-		each(func(row *event.Row, at int) {
-			if v := r.nums[at]; v == v {
-				add(row, event.Leaf{Num: v})
-			}
-		})
-		return nil
-	case batch.KindInt:
-		r.ints = slices.Grow(r.ints[:0], n)[:n]
-		r.has = slices.Grow(r.has[:0], n)[:n]
-		clear(r.has)
-		if err := c.Ints(r.ints, r.has, from, to, &r.scratch); err != nil {
-			return err
-		}
-		each(func(row *event.Row, at int) {
-			if r.has[at] {
-				add(row, event.Leaf{Int: r.ints[at]})
-			}
-		})
-		return nil
-	}
-	strs, err := c.Codes(r.codes, from, to, &r.scratch)
-	if err != nil {
+// column adds the values of one column in the rows [from, to) to the events of order.
+func (r *RowReader) column(c segment.Column, from, to int, refs []Ref, order []int, rows []*event.Row) error {
+	v := &r.values
+	if err := c.Read(v, from, to, &r.scratch); err != nil {
 		return err
 	}
-	each(func(row *event.Row, at int) {
-		code := r.codes[at]
-		if code == 0 {
-			return
+	path, kind := c.Path(), c.Kind()
+	for i := 0; i < len(v.Rows) && len(order) > 0; {
+		switch row := uint32(refs[order[0]].Row); {
+		case v.Rows[i] < row:
+			i++
+		case v.Rows[i] == row:
+			l := event.LeafOfBits(path, kind, v.Bits[i], v.Strings)
+			if kind.HasBytes() {
+				l.Text = r.keep(l.Text)
+			}
+			r.add(rows[order[0]], l)
+			order = order[1:]
+		case c.IsShared():
+			order = order[sort.Search(len(order), func(at int) bool { return uint32(refs[order[at]].Row) >= v.Rows[i] }):]
+		default:
+			order = order[1:]
 		}
-		l := event.Leaf{}
-		switch {
-		case strs != nil:
-			l.Text = r.keep(strs.At(int(code - 1)))
-		case c.Kind() == batch.KindBool:
-			l.Bool = code == 2
-		}
-		add(row, l)
-	})
+	}
 	return nil
 }
 

@@ -4,7 +4,7 @@
 //
 //   - An event, as in an export. Its source is that of the write key, and it always has a timestamp.
 //   - A call that links IDs or sets traits. traits can be missing; once is for traits that a person does not have yet:
-//     {"type":"identify","userId":"u1","anonymousId":"a1","timestamp":"2026-05-01T10:00:00Z","once":true,"traits":{"plan":"pro"}}
+//     {"type":"identify","userId":"u1","anonymousId":"a1","source":"web","timestamp":"2026-05-01T10:00:00Z","once":true,"traits":{"plan":"pro"}}
 //   - An event that was rejected and kept:
 //     {"type":"dead_letter","eventId":"e1","eventName":"buy","source":"web","reason":"schema_violation","message":"…","path":"properties.price","version":3,"receivedAt":"…","event":{…}}
 //
@@ -125,6 +125,9 @@ func AppendIdentify(list []byte, call *person.IdentifyCall) []byte {
 	}
 	if call.AnonymousID != nil {
 		list, _ = jsontext.AppendQuote(append(list, `,"anonymousId":`...), call.AnonymousID)
+	}
+	if call.Source != "" {
+		list, _ = jsontext.AppendQuote(append(list, `,"source":`...), call.Source)
 	}
 	at := call.Time
 	if at <= 0 { // see ingest.ReadIdentify
