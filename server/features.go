@@ -5,6 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"spoor/engine/query"
 	"spoor/server/access/erasures"
 	"spoor/server/access/keys"
 	"spoor/server/access/members"
@@ -41,7 +42,7 @@ import (
 // addFeatures adds the features of a server. A new one takes one line here, after those that it needs.
 func (s *Server) addFeatures(opts *Options) {
 	env := s.env
-	runner := cmp.Or(opts.Queries, queries.NewRunner(env.Store))
+	runner := cmp.Or(opts.Queries, queries.NewRunner(env.Store, query.DefaultLimits()))
 	exporter := cmp.Or[export.Exporter](opts.exporter, export.NewEvents(runner))
 	feeds := feed.NewStore(runner)
 	sender := notify.NewSender(opts.Notify)
@@ -60,7 +61,7 @@ func (s *Server) addFeatures(opts *Options) {
 	persons.Register(env, runner)
 	boards.Register(env, runner, annotations.Register(env))
 	alerts.Register(env, runner, sender)
-	scheduled := reports.Register(env, runner, sender)
+	scheduled := reports.Register(env, runner, sender, s.Members.IsBlocked)
 	metrics.Register(env, runner, opts.RemoteWrite)
 	featureFlags := flags.Register(env, runner, s.intake)
 	features.Register(env, runner, featureFlags)
@@ -73,8 +74,8 @@ func (s *Server) addFeatures(opts *Options) {
 	channels.Register(env, sender)
 
 	// Access.
-	members.Register(env, s.Members, members.APIOptions{Provider: opts.Provider, UserRole: opts.UserRole, OnRemoval: scheduled.RemoveReader})
 	keys.Register(env, s.Members)
+	members.Register(env, s.Members, members.APIOptions{Provider: opts.Provider, UserRole: opts.UserRole, OnRemoval: scheduled.RemoveReader})
 	projects.Register(env, opts.Projects, s.Members)
 	privacy.Register(env, runner, erasures.Register(env, opts.Maintenance.BackupsWith), s.intake.Governance)
 

@@ -127,8 +127,22 @@ func (s *PerPerson) List(i int) *kernel.Floats {
 	return list
 }
 
+// Count returns how many persons are behind a cell. If they have the values of a field, ofValues decides that.
+func (s *PerPerson) Count(i int, ofValues func([]float64) int) int {
+	if !s.spec.PerPerson.HasField() {
+		return len(s.Cells[i].Persons)
+	}
+	return ofValues(s.numbers(i))
+}
+
 // Persons returns the persons with a value in a cell, in no order.
 func (s *PerPerson) Persons(i int) []uint32 { return s.Cells[i].Persons }
 
 // Slot returns the cell of Inner that has the value of a person in a cell, or an empty one.
 func (s *PerPerson) Slot(i int, person uint32) uint32 { return s.Cells[i].find(person) }
+
+// Bytes implements State. Inner counts its own. Most rows are of persons who have a slot, so slots are counted a block late.
+func (s *PerPerson) Bytes(cells, _ int) int {
+	const mapBytes, slotBytes = 128, 48
+	return cellBytes[slots](cells) + mapBytes*min(cells, int(s.used)) + slotBytes*int(s.used)
+}

@@ -2,6 +2,7 @@ package boards
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/server/analytics/annotations"
-	"spoor/server/analytics/queries"
 	"spoor/server/core/api"
 	"spoor/server/core/httpd"
 	"spoor/server/core/tasks"
@@ -146,7 +146,7 @@ func (a *API) runShared(text string, withAnnotations bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	full, err := queries.Encode(result)
+	full, err := a.runner.Encode(a.env.HTTP.Context(), result)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func (a *API) runShared(text string, withAnnotations bool) ([]byte, error) {
 		Annotations []annotations.Annotation `json:"annotations"`
 	}{Result: public, Annotations: []annotations.Annotation{}}
 	if withAnnotations {
-		response.Annotations = a.annotations.Between(from, to)
+		response.Annotations = slices.DeleteFunc(a.annotations.Between(from, to), func(note annotations.Annotation) bool { return note.Internal })
 	}
 	return json.Marshal(response, jsontext.AllowInvalidUTF8(true))
 }

@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"net/url"
 	"sync"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/engine/event"
+	"spoor/engine/query/budget"
 	"spoor/server/core/admission"
 	"spoor/server/core/api"
 	"spoor/server/core/audit"
@@ -51,6 +53,7 @@ type Options struct {
 	MaxInFlight   int
 	MaxConns      int
 	MaxQueries    int
+	QueryMemory   *budget.Pool         // also holds large responses; nil without queries
 	CommitLatency func() time.Duration // of recent events, for admission
 
 	HeaderTimeout, BodyTimeout, WriteTimeout, IdleTimeout time.Duration
@@ -84,6 +87,8 @@ type Server struct {
 	forwarder    *routing.Forwarder
 	freshness    *routing.Freshness
 	listeners    listeners
+	watches      watches
+	dashboard    *url.URL      // of the default project; empty without DashboardURL
 	refusing     chan struct{} // connections that are being refused
 
 	ctx        context.Context // ends when Shutdown stops waiting
@@ -101,6 +106,10 @@ const maxExports = 8
 
 // New returns a server whose only routes are /healthz, /readyz and /metrics. Call Shutdown and Close in any case.
 func New(opts Options) *Server {
+	var onWrite func()
+	if opts.QueryMemory != nil {
+		onWrite = opts.QueryMemory.Writing
+	}
 	s := &Server{
 		Options:      opts,
 		Metrics:      metrics.NewSet(),
@@ -112,15 +121,18 @@ func New(opts Options) *Server {
 		refusing:     make(chan struct{}, maxRefusing),
 		Admission: admission.New(admission.Options{
 			BodyBytes: opts.BodyMemory, MaxInFlight: opts.MaxInFlight, MaxQueries: opts.MaxQueries, MaxExports: maxExports,
-			MaxWait: opts.WaitTimeout, CommitLatency: opts.CommitLatency,
+			MaxWait: opts.WaitTimeout, MaxQueryWait: opts.QueryTimeout * 2 / 3, CommitLatency: opts.CommitLatency, OnWrite: onWrite,
 		}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.accepting, s.refuse = context.WithCancel(s.ctx)
+	s.Go(func() { s.watches.run(s.ctx) })
+	s.dashboard = rootOf(opts.DashboardURL, opts.Project)
 	s.metrics = newMetrics(s.Metrics)
 	s.forwarder = routing.NewForwarder(opts.Cluster, opts.WaitTimeout, opts.CommitTimeout+opts.WaitTimeout, s.Metrics)
 	s.http = s.newHTTPServer()
 	s.AddGauges(s.requestGauges())
+	s.AddGauges(memoryGauges(opts.QueryMemory))
 	s.AddGauges(routing.Gauges(opts.Cluster))
 	s.Add([]Route{
 		{Method: "GET", Path: "/metrics", Name: "metrics", Key: auth.Read, Node: ThisNode, BeforeReady: true, HTTP: s.getMetrics},
