@@ -170,7 +170,7 @@ func (in *Intake) commitCalls(calls []person.IdentifyCall, verify event.Verifier
 	var mixed []int // positions of the calls in traits
 	for i, c := range calls {
 		if isMixed(c) {
-			traits = append(traits, person.IdentifyCall{UserID: c.UserID, Time: c.Time, Traits: c.Traits})
+			traits = append(traits, person.IdentifyCall{UserID: c.UserID, Time: c.Time, Traits: c.Traits, Source: c.Source})
 			mixed = append(mixed, i)
 			c.Traits = nil
 		}
@@ -182,6 +182,7 @@ func (in *Intake) commitCalls(calls []person.IdentifyCall, verify event.Verifier
 	ofTraits, index, err := in.log.Identify(wait, traits)
 	for i, r := range ofTraits {
 		results[mixed[i]].Refused = cmp.Or(results[mixed[i]].Refused, r.Refused)
+		results[mixed[i]].LeftOut = r.LeftOut
 	}
 	return results, index, err
 }
