@@ -132,9 +132,16 @@ func (in *Intake) Store(r *ingest.Request, data []byte) error {
 	}
 	err = identify.All(func(e *ingest.IdentifyEntry) error {
 		return in.RetryWhileBusy(func() error {
+			if !r.Input.Origin.Collected { // otherwise, a collector has named the source
+				for i := range e.Calls {
+					e.Calls[i].Source = r.Sender.Source
+				}
+			}
 			results, index, err := in.commitCalls(e.Calls, r.Sender.Verify)
 			if err == nil {
-				r.Result.AddIdentified(e.Index, func(call int) *event.Reject { return rejections[results[call].Refused] }, index)
+				r.Result.AddIdentified(e.Index, func(call int) *event.Reject {
+					return cmp.Or(rejections[results[call].Refused], in.Governance.TraitsOverQuota(e.Calls[call].Source, results[call].LeftOut))
+				}, index)
 			}
 			return err
 		})
@@ -163,7 +170,7 @@ func (in *Intake) commitCalls(calls []person.IdentifyCall, verify event.Verifier
 	var mixed []int // positions of the calls in traits
 	for i, c := range calls {
 		if isMixed(c) {
-			traits = append(traits, person.IdentifyCall{UserID: c.UserID, Time: c.Time, Traits: c.Traits})
+			traits = append(traits, person.IdentifyCall{UserID: c.UserID, Time: c.Time, Traits: c.Traits, Source: c.Source})
 			mixed = append(mixed, i)
 			c.Traits = nil
 		}
@@ -175,6 +182,7 @@ func (in *Intake) commitCalls(calls []person.IdentifyCall, verify event.Verifier
 	ofTraits, index, err := in.log.Identify(wait, traits)
 	for i, r := range ofTraits {
 		results[mixed[i]].Refused = cmp.Or(results[mixed[i]].Refused, r.Refused)
+		results[mixed[i]].LeftOut = r.LeftOut
 	}
 	return results, index, err
 }
