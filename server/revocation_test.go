@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -217,4 +218,31 @@ func TestAFormerAdminCannotComeBack(t *testing.T) {
 		require.False(t, works(afterwards))
 		require.Empty(t, owner.ok("GET", "/api/members", "")["left_behind"])
 	}
+}
+
+func TestAccountsNameTheAdminsWhoMayControlThem(t *testing.T) {
+	n := start(t, server.Options{})
+	owner := browser{testNode: n}.invite("olga@shop.example", "owner")
+	admin := owner.invite("adam@shop.example", "admin")
+	adminID := admin.ok("GET", "/api/account", "")["id"]
+	reset := func(by, of browser) {
+		n.enter(`{"invitation":{"token":%q,"password":%q}}`, by.ok("POST", of.memberPath()+"/reset", "")["token"], password)
+	}
+	owner.invite("colleague@shop.example", "viewer")
+	reset(admin, owner.invite("taken@shop.example", "viewer"))
+	between := admin.invite("between@shop.example", "admin")
+	puppet := between.invite("puppet@shop.example", "admin")
+	admin.ok("DELETE", between.memberPath(), "")
+	reset(puppet, puppet)
+	n.with(admin.ok("POST", "/api/keys", `{"kind":"admin"}`)["key"].(string)).invite("by-key@shop.example", "viewer")
+	owner.ok("DELETE", admin.memberPath(), "")
+
+	var emails []any
+	for _, listed := range owner.ok("GET", "/api/members", "")["members"].([]any) {
+		member := listed.(map[string]any)
+		if sponsors, _ := member["sponsors"].([]any); slices.Contains(sponsors, adminID) {
+			emails = append(emails, member["email"])
+		}
+	}
+	require.ElementsMatch(t, []any{"taken@shop.example", "puppet@shop.example", "by-key@shop.example"}, emails)
 }

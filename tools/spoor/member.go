@@ -34,6 +34,7 @@ type member struct {
 	Disabled   bool      `json:"disabled,omitempty"`
 	TwoFactor  bool      `json:"two_factor"`
 	LastSignIn time.Time `json:"last_sign_in,omitzero"`
+	Sponsors   []string  `json:"sponsors,omitempty"` // IDs of members who may control the account
 }
 
 type memberList struct {
@@ -147,7 +148,7 @@ func (x *memberRoleCmd) Run(ctx context.Context, env *environment) error {
 	}
 	err = env.do(ctx, client.Request{Method: http.MethodPut, Path: "/api/members/" + url.PathEscape(m.ID), Body: map[string]string{"role": x.Role}},
 		"%s is now %s.\n", m.Email, x.Role)
-	if err != nil {
+	if err != nil || x.Role == "owner" {
 		return err
 	}
 	return x.offer(ctx, env, m, true)
@@ -200,8 +201,14 @@ type revokeFlag struct {
 // offer lists what a former admin has left behind, and revokes it if the user wants that.
 func (f revokeFlag) offer(ctx context.Context, env *environment, m *member, mayAsk bool) error {
 	var list memberList
-	if err := env.call(ctx, client.Request{Path: "/api/members"}, &list); err != nil {
+	fresh := url.Values{"consistency": {"linearizable"}} // a follower may still take the member for an admin
+	if err := env.call(ctx, client.Request{Path: "/api/members", Args: fresh}, &list); err != nil {
 		return err
+	}
+	for _, other := range list.Members {
+		if slices.Contains(other.Sponsors, m.ID) && !other.Disabled {
+			env.notef("%s may control the account %s through an invitation or a password reset. Check who uses it.\n", m.Email, other.Email)
+		}
 	}
 	left := slices.DeleteFunc(list.LeftBehind, func(g api.Grant) bool { return g.Creator != m.ID })
 	for _, g := range left {
@@ -211,7 +218,7 @@ func (f revokeFlag) offer(ctx context.Context, env *environment, m *member, mayA
 		return nil
 	}
 	if !f.Revoke && (!mayAsk || env.confirm("Revoke all of them? Programs that use these keys stop working.") != nil) {
-		env.notef("Nothing was revoked. Use spoor key revoke, or the page Members of the dashboard.\n")
+		env.notef("Nothing was revoked. Use spoor key revoke, or the Members page of the dashboard.\n")
 		return nil
 	}
 	var errs []error

@@ -75,6 +75,7 @@ test('the key of a removed admin is listed, and can be revoked', async () => {
     }
     const adam = await join('Adam', 'admin', await join('Olga', 'owner'))
     await post('/api/keys', { kind: 'admin', name: 'back-door' }, adam)
+    await join('puppet', 'admin', adam)
 
     const { page } = await openTab(browser)
     await page.goto(server.url + '/#/members')
@@ -83,6 +84,7 @@ test('the key of a removed admin is listed, and can be revoked', async () => {
     await page.getByRole('button', { name: 'Sign in', exact: true }).click()
     await page.getByRole('button', { name: 'Actions for Adam' }).click()
     await page.getByText('Remove…').click()
+    await page.getByRole('dialog').getByText('puppet@shop.example').waitFor()
     await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click()
     await page.getByText('back-door').waitFor()
     await page.getByRole('button', { name: 'Revoke' }).click()

@@ -89,6 +89,8 @@ func TestAQueryWithGroupsForPeopleListsThem(t *testing.T) {
 	for field, want := range map[string]bool{
 		"userId": true, "customer_email": true, "user.emailAddress": true, `"E-Mail"`: true, "context.ip": true, "items[].userId": true,
 		"latest(phone_number)": true, "zip": false, "plan": false, "context.device": false, "email_campaign": false,
+		"client_ip": true, "user.uid": true, "user.displayName": true, "context.traits.name": true, "user.address.street": true,
+		"displayName": false, "user.company.name": false, "user.address.country": false,
 	} {
 		q, err := Parse("top " + field + " of any")
 		require.NoError(t, err)

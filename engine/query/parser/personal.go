@@ -44,10 +44,13 @@ var (
 	}
 	contactNames = []string{
 		"email", "emails", "emailaddress", "phone", "phonenumber", "customerid", "username", "fullname", "firstname", "lastname",
-		"ipaddress", "sessionid", "devicetoken",
+		"surname", "givenname", "familyname", "street", "streetaddress", "ipaddress", "clientip", "remoteip", "userip", "remoteaddr",
+		"sessionid", "devicetoken",
 	}
 	// contactWords are too short for the end of a longer name.
-	contactWords = []string{"ip", "mail"}
+	contactWords = []string{"ip", "mail", "uid"}
+	// contactTraits identify people only as their traits: a product can have a name, too.
+	contactTraits = []string{"name", "displayname", "nickname", "address", "mobile"}
 )
 
 var withoutPunctuation = strings.NewReplacer("_", "", "-", "", " ", "", ".", "", "$", "", `\`, "")
@@ -74,8 +77,11 @@ func (f *Field) FullPath() string {
 func (f *Field) identifiesPerson() bool {
 	path := f.FullPath()
 	lastKey := plainName(path[strings.LastIndexByte(path, '.')+1:])
-	isOwnName := path == "user.name" || path == "context.traits.name"
-	return IsPersonID(path) || endsWithOneOf(path, contactNames) || slices.Contains(contactWords, lastKey) || isOwnName
+	trait, isTrait := strings.CutPrefix(CanonicalPath(path), "user.")
+	if isTrait && slices.Contains(contactTraits, plainName(trait)) {
+		return true
+	}
+	return IsPersonID(path) || endsWithOneOf(path, contactNames) || slices.Contains(contactWords, lastKey)
 }
 
 // CanonicalPath returns one path for all places where SDKs put the same value: the IP address, and traits, which Segment's

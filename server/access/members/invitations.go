@@ -240,6 +240,7 @@ func (s *Members) accept(ctx context.Context, a Acceptance, from Client) (*Membe
 	if m.Password, err = s.hash(ctx, a.Password); err != nil {
 		return nil, err
 	}
+	s.addSponsor(m, i.Creator)
 	if i.TwoFactorOff || i.GivesRole {
 		m.TwoFactor = twoFactor{}
 		m.Passkeys = nil

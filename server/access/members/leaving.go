@@ -11,6 +11,23 @@ import (
 
 // An admin who is removed, blocked or demoted must not come back through something that they have created. Their invitations and
 // links for new passwords end. Their keys and public links may be in use, so they are listed until another admin revokes them.
+// The accounts that they may have set up for themselves look like those of colleagues, so they are only pointed out.
+
+// maxSponsors limits Member.Sponsors. The earliest ones stay.
+const maxSponsors = 100
+
+// addSponsor notes that m chooses a password with a link from creator, who could have used the link themselves. So could the
+// sponsors of creator: an account in between must not hide them, even after it was deleted.
+func (s *Members) addSponsor(m *Member, creator string) {
+	if !hasAccount(creator) {
+		return
+	}
+	for _, id := range append([]string{creator}, cmp.Or(s.ByID(creator), &Member{}).Sponsors...) {
+		if id != m.ID && len(m.Sponsors) < maxSponsors && !slices.Contains(m.Sponsors, id) {
+			m.Sponsors = append(slices.Clip(m.Sponsors), id)
+		}
+	}
+}
 
 // administers reports whether a member, who may be nil, is an admin of a project, and an owner if that is needed.
 func (s *Members) administers(m *Member, project string, needsOwner bool) bool {

@@ -96,6 +96,8 @@ type Member struct {
 	// MadeIn is the project whose admin has invited the person. That admin may have used the link, so the account gets a role
 	// elsewhere only after the person has confirmed it, which makes this "".
 	MadeIn string `json:"made_in,omitzero"`
+	// Sponsors are the IDs of the members who may have chosen the password, see addSponsor.
+	Sponsors []string `json:"sponsors,omitempty"`
 
 	Password string `json:"password,omitzero"` // Argon2id; "" without one
 	// Subject identifies the member at the identity provider; "" if they never signed in there.
@@ -279,12 +281,13 @@ type view struct {
 	TwoFactor  bool      `json:"two_factor"`
 	Provider   bool      `json:"provider,omitzero"` // belongs to a person at the identity provider
 	LastSignIn time.Time `json:"last_sign_in,omitzero"`
+	Sponsors   []string  `json:"sponsors,omitempty"`
 }
 
 func (s *Members) view(m *Member, signIns map[string]time.Time) view {
 	return view{
 		ID: m.ID, Index: m.version, Email: m.Email, Name: m.Name, Role: s.roleName(m), Created: m.Created, Disabled: m.Disabled,
-		TwoFactor: m.TwoFactor.isOn(), Provider: m.Subject != "", LastSignIn: signIns[m.ID],
+		TwoFactor: m.TwoFactor.isOn(), Provider: m.Subject != "", LastSignIn: signIns[m.ID], Sponsors: m.Sponsors,
 	}
 }
 

@@ -114,11 +114,6 @@ func PublicResult(result []byte) (public []byte, from, to time.Time, err error) 
 	}
 	first, end := q.Times(time.Time{}) // the range is absolute
 	text, by := q.WithoutFilters()
-	if members["by"] != nil {
-		if members["by"], err = json.Marshal(by); err != nil {
-			return nil, from, to, err
-		}
-	}
 	if members["query"], err = json.Marshal(text); err != nil {
 		return nil, from, to, err
 	}
@@ -136,7 +131,11 @@ func PublicResult(result []byte) (public []byte, from, to time.Time, err error) 
 	if public, err = json.Marshal(members, json.Deterministic(true)); err != nil {
 		return nil, from, to, err
 	}
-	public, err = relabeled(public, q.LabelsWithoutFilters())
+	names, err := json.Marshal(by)
+	if err != nil {
+		return nil, from, to, err
+	}
+	public, err = relabeled(public, q.LabelsWithoutFilters(), names)
 	return public, time.UnixMicro(first), time.UnixMicro(end), err
 }
 
@@ -144,28 +143,52 @@ func PublicResult(result []byte) (public []byte, from, to time.Time, err error) 
 // is in it: a page URL or a search term can have an email address.
 type masks map[string]int
 
-// apply replaces email addresses, phone numbers, card numbers, IBANs and tokens, as in [email 1].
+// of returns the placeholder of a text, such as [email 1].
+func (m masks) of(class, text string) string {
+	m[text] = cmp.Or(m[text], len(m)+1)
+	return fmt.Sprintf("[%s %d]", class, m[text])
+}
+
+// apply replaces email addresses, phone numbers, card numbers, IBANs and tokens. It replaces the JSON of objects as a whole: the
+// query does not name their fields, so nobody has checked them.
 func (m masks) apply(text string) string {
+	if strings.IndexAny(text, "[{") == 0 && strings.Contains(text, `{"`) {
+		return m.of("object", text)
+	}
 	var out strings.Builder
 	end := 0
 	for _, match := range redact.Scan(nil, []byte(text)) {
-		found := text[match.From:match.To]
-		m[found] = cmp.Or(m[found], len(m)+1)
-		fmt.Fprintf(&out, "%s[%s %d]", text[end:match.From], match.Class, m[found])
+		out.WriteString(text[end:match.From] + m.of(match.Class.String(), text[match.From:match.To]))
 		end = match.To
 	}
 	return out.String() + text[end:]
 }
 
-// relabeled replaces the names of steps, series and goals, which are the members "event" and "goal" at any depth. One
-// that is not in labels becomes "". It also masks all strings.
-func relabeled(result []byte, labels map[string]string) ([]byte, error) {
+// relabeled rewrites members of a result at any depth, since a comparison repeats them. "by" becomes by. "event" and "goal" name
+// steps, series and goals; one that is not in labels becomes "". It also masks all strings, and the objects in event data.
+func relabeled(result []byte, labels map[string]string, by jsontext.Value) ([]byte, error) {
 	var out bytes.Buffer
 	from := jsontext.NewDecoder(bytes.NewReader(result))
 	to := jsontext.NewEncoder(&out)
-	isLabel := false
 	masks := masks{}
+	member := "" // whose value comes next, or has the arrays around what comes next
 	for {
+		isData := member == "key" || member == "value" || member == "name"
+		if isData && from.PeekKind() == '{' || member == "by" {
+			value, err := from.ReadValue()
+			if err != nil {
+				return nil, err
+			}
+			if isData {
+				err = to.WriteToken(jsontext.String(masks.of("object", string(value))))
+			} else {
+				member, err = "", to.WriteValue(by)
+			}
+			if err != nil {
+				return nil, err
+			}
+			continue
+		}
 		token, err := from.ReadToken()
 		if errors.Is(err, io.EOF) {
 			return bytes.TrimSpace(out.Bytes()), nil
@@ -173,15 +196,17 @@ func relabeled(result []byte, labels map[string]string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if isLabel && token.Kind() == '"' {
-			token = jsontext.String(labels[token.String()])
-		}
-		if token.Kind() == '"' {
+		switch parent, length := from.StackIndex(from.StackDepth()); {
+		case parent == '{' && length%2 == 1:
+			member = token.String()
+			token = jsontext.String(masks.apply(member))
+		case token.Kind() == '}':
+			member = ""
+		case token.Kind() == '"' && (member == "event" || member == "goal"):
+			token = jsontext.String(masks.apply(labels[token.String()]))
+		case token.Kind() == '"':
 			token = jsontext.String(masks.apply(token.String()))
 		}
-		parent, length := from.StackIndex(from.StackDepth())
-		isName := parent == '{' && length%2 == 1
-		isLabel = isName && (token.String() == "event" || token.String() == "goal")
 		if err := to.WriteToken(token); err != nil {
 			return nil, err
 		}

@@ -4069,6 +4069,7 @@ components:
         index: {type: integer, description: "Version, for If-Match."}
         provider: {type: boolean, description: The account belongs to a person at the identity provider.}
         last_sign_in: {type: string, format: date-time, description: Missing if the member is not signed in anywhere.}
+        sponsors: {type: array, maxItems: 100, items: {type: string}, description: "IDs of the members who invited this one or reset the password, and of their sponsors. Each of them may control the account."}
     Invitation:
       type: object
       required: [id, email, role, by, ends]

@@ -20,6 +20,7 @@ export interface Member {
   two_factor: boolean
   provider?: boolean // belongs to a person at the identity provider
   last_sign_in?: string
+  sponsors?: string[] // IDs of the members who may control the account
 }
 
 export interface Invitation {

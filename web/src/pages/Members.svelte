@@ -125,6 +125,14 @@
   const nameOf = (member: Member): string => member.name || member.email
 </script>
 
+{#snippet sponsored(by: Member)}
+  {@const accounts = list.value?.members.filter((other) => !other.disabled && other.sponsors?.includes(by.id)) ?? []}
+  {#if accounts.length}
+    <p>They may control these accounts through an invitation or a password reset. Check who uses them:</p>
+    <p>{accounts.map((other) => other.email).join(', ')}</p>
+  {/if}
+{/snippet}
+
 {#snippet roles()}
   <fieldset class="stack">
     <legend>Role</legend>
@@ -339,6 +347,7 @@
     onclose={() => (changed = undefined)}
   >
     {@render roles()}
+    {#if role !== 'owner' && role !== 'admin'}{@render sponsored(member)}{/if}
   </FormDialog>
 {/if}
 {#if revoked}
@@ -368,6 +377,7 @@
     onclose={() => (removed = undefined)}
   >
     <p>{nameOf(member)} can no longer sign in. Dashboards and saved queries stay.</p>
+    {@render sponsored(member)}
   </FormDialog>
 {/if}
 
