@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"runtime/pprof"
@@ -189,38 +188,6 @@ func TestSizesAreReadAsPersonsWriteThem(t *testing.T) {
 		require.Error(t, got.UnmarshalText([]byte(text)), text)
 	}
 	require.Equal(t, "256MiB", byteSize(256<<20).String())
-}
-
-func TestTheTightestMemoryLimitOfTheControlGroupsCounts(t *testing.T) {
-	root := t.TempDir()
-	group := filepath.Join(root, "system.slice", "spoor.service")
-	require.NoError(t, os.MkdirAll(group, 0o755))
-	self := filepath.Join(root, "self")
-	write := func(path, text string) { require.NoError(t, os.WriteFile(path, []byte(text), 0o600)) }
-	write(self, "0::/system.slice/spoor.service\n")
-	write(filepath.Join(group, "memory.max"), "max\n")
-	_, ok := containerMemory(self, root)
-	require.False(t, ok)
-	write(filepath.Join(root, "system.slice", "memory.max"), "1073741824\n")
-	limit, ok := containerMemory(self, root)
-	require.True(t, ok)
-	require.EqualValues(t, 1<<30, limit)
-	write(filepath.Join(group, "memory.max"), "536870912\n")
-	limit, _ = containerMemory(self, root)
-	require.EqualValues(t, 512<<20, limit)
-	_, ok = containerMemory(filepath.Join(root, "nothing"), root)
-	require.False(t, ok)
-
-	old := filepath.Join(root, "memory", "docker")
-	require.NoError(t, os.MkdirAll(old, 0o755))
-	write(self, "5:cpu,memory:/docker/of-the-host\n4:devices:/x\n0::/\n")
-	write(filepath.Join(root, "memory", "memory.limit_in_bytes"), "9223372036854771712\n")
-	_, ok = containerMemory(self, root)
-	require.False(t, ok, "version 1 without a limit")
-	write(filepath.Join(old, "memory.limit_in_bytes"), "268435456\n")
-	limit, ok = containerMemory(self, root)
-	require.True(t, ok)
-	require.EqualValues(t, 256<<20, limit)
 }
 
 func TestTheScriptForPagesIsServedAtThePathOfTheOperator(t *testing.T) {

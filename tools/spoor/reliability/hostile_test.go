@@ -29,8 +29,12 @@ const hostileAdminKey = "admin-key-0123456789"
 // TestFault_HostileKeysHurtNobodyElse attacks a server in 512 MiB with a read key and a write key at once, while a well-behaved
 // client writes and reads. SPOOR_HOSTILE=queries or events runs one attack alone, and SPOOR_HOSTILE_SECONDS says for how long.
 func TestFault_HostileKeysHurtNobodyElse(t *testing.T) {
-	procs, killed := smallMemory(t)
 	length := time.Duration(number(t, "SPOOR_HOSTILE_SECONDS", 15, 1800)) * time.Second
+	if url := os.Getenv(attackVariable); url != "" {
+		attack(t, url, length)
+		return
+	}
+	procs, killed := smallMemory(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	p := launch(t, inGroup(procs), "--data", dir, "--admin-key", hostileAdminKey)
 	require.True(t, p.await(), "%s", p.out)
@@ -41,26 +45,21 @@ func TestFault_HostileKeysHurtNobodyElse(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, http.StatusOK, status)
 
-	good := &goodClient{writer: newCaller(t, p, "write", "good"), reader: newCaller(t, p, "read", "")}
+	good := &goodClient{writer: newCaller(t, p.url(), "write", "good"), reader: newCaller(t, p.url(), "read", "")}
 	usual := good.run(t, min(length/3, time.Minute))
 
-	ctx, stop := context.WithCancel(t.Context())
-	var attacks sync.WaitGroup
-	var outcomes outcomes
-	attack := func(name string, c *caller, connections int, next func(*rand.Rand) (path, body string)) {
-		if only := os.Getenv("SPOOR_HOSTILE"); only != "" && only != name {
-			return
-		}
-		for i := range connections {
-			r := rand.New(rand.NewPCG(uint64(testenv.Seed(t)), uint64(i)))
-			attacks.Go(func() { outcomes.attack(ctx, t, name, c, func() (string, string) { return next(r) }) })
-		}
-	}
-	attack("queries", newCaller(t, p, "read", ""), 6, hostileQuery)
-	attack("events", newCaller(t, p, "write", "hostile"), 2, hostileEvents)
+	// An attacker has a machine of their own. In this process, making their input would hold up the well-behaved client.
+	attacker := exec.CommandContext(t.Context(), "nice", "-n", "19", os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$")
+	attacker.Env = append(os.Environ(), attackVariable+"="+p.url(), "SPOOR_BINARY="+binary)
+	report := &output{}
+	attacker.Stdout, attacker.Stderr = report, report
+	require.NoError(t, attacker.Start())
 	attacked := good.run(t, length)
-	stop()
-	attacks.Wait()
+	if t.Failed() {
+		_ = attacker.Process.Kill()
+	}
+	assert.NoError(t, attacker.Wait())
+	t.Logf("%s", report)
 
 	require.False(t, killed(), "the server was killed for memory")
 	require.NotContains(t, p.out.String(), "panicked")
@@ -68,9 +67,6 @@ func TestFault_HostileKeysHurtNobodyElse(t *testing.T) {
 	case <-p.exited:
 		t.Fatalf("the server has crashed: %.20000s", p.out)
 	default:
-	}
-	for _, outcome := range slices.Sorted(maps.Keys(outcomes.counts)) {
-		t.Logf("%7d %s", outcomes.counts[outcome], outcome)
 	}
 	t.Logf("peak RSS %d MiB\nusual:    %s\nattacked: %s", peakRSS(t, p.cmd.Process.Pid)>>20, usual, attacked)
 	if length >= time.Minute { // in a short run, p99 is one of a few writes, and other tests share the machine
@@ -82,14 +78,40 @@ func TestFault_HostileKeysHurtNobodyElse(t *testing.T) {
 	verifies(t, dir)
 }
 
+// attackVariable has the URL of the server in the process that attacks it.
+const attackVariable = "SPOOR_HOSTILE_URL"
+
+func attack(t *testing.T, url string, length time.Duration) {
+	ctx, stop := context.WithTimeout(t.Context(), length)
+	defer stop()
+	var attacks sync.WaitGroup
+	var outcomes outcomes
+	start := func(name string, c *caller, connections int, next func(*rand.Rand) (path, body string)) {
+		if only := os.Getenv("SPOOR_HOSTILE"); only != "" && only != name {
+			return
+		}
+		for i := range connections {
+			r := rand.New(rand.NewPCG(testenv.Seed(t), uint64(i)))
+			attacks.Go(func() { outcomes.attack(ctx, t, name, c, func() (string, string) { return next(r) }) })
+		}
+	}
+	start("queries", newCaller(t, url, "read", ""), 6, hostileQuery)
+	start("events", newCaller(t, url, "write", "hostile"), 2, hostileEvents)
+	attacks.Wait()
+	require.NotEmpty(t, outcomes.counts)
+	for _, outcome := range slices.Sorted(maps.Keys(outcomes.counts)) {
+		t.Logf("%7d %s", outcomes.counts[outcome], outcome)
+	}
+}
+
 // caller sends requests with a key of its own.
 type caller struct {
 	client   *http.Client
 	url, key string
 }
 
-func newCaller(t *testing.T, p *process, kind, source string) *caller {
-	c := &caller{&http.Client{Timeout: 2 * time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: 64}}, p.url(), hostileAdminKey}
+func newCaller(t *testing.T, url, kind, source string) *caller {
+	c := &caller{&http.Client{Timeout: 2 * time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: 64}}, url, hostileAdminKey}
 	t.Cleanup(c.client.CloseIdleConnections)
 	status, response, err := c.post(t.Context(), "/api/keys", fmt.Sprintf(`{"kind":%q,"source":%q,"name":"key %d"}`, kind, source, time.Now().UnixNano()))
 	require.NoError(t, err)
