@@ -7,11 +7,11 @@ import (
 	"io"
 	"log/slog"
 	"net/netip"
-	"runtime"
 	"time"
 
 	"spoor/engine/event"
 	"spoor/engine/query/budget"
+	"spoor/internal/cores"
 	"spoor/internal/vfs"
 	"spoor/server/access/members"
 	"spoor/server/access/projects"
@@ -154,7 +154,7 @@ func (o *Options) setDefaults() {
 	o.BodyMemory = max(o.BodyMemory, 3*int64(o.MaxBodyBytes)+1<<20) // the largest body, and others beside it
 	o.MaxInFlight = cmp.Or(o.MaxInFlight, 16<<10)
 	o.MaxConns = cmp.Or(o.MaxConns, 8<<10)
-	o.MaxQueries = cmp.Or(o.MaxQueries, max(4, 2*runtime.GOMAXPROCS(0)))
+	o.MaxQueries = cmp.Or(o.MaxQueries, max(4, 2*cores.Count()))
 
 	o.HeaderTimeout = cmp.Or(o.HeaderTimeout, 10*time.Second)
 	o.BodyTimeout = cmp.Or(o.BodyTimeout, 30*time.Second)

@@ -8,7 +8,6 @@ import (
 	"iter"
 	"math"
 	"reflect"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"spoor/engine/query/parser"
 	"spoor/engine/query/result"
 	"spoor/engine/query/source"
+	"spoor/internal/cores"
 	"spoor/segment"
 )
 
@@ -37,7 +37,7 @@ func LimitsFor(memory *budget.Pool) Limits {
 		fewestRows = 32 << 10 // with fewer, neighboring ranges of persons decode too many blocks twice
 		mostRows   = 1 << 20
 	)
-	workers := runtime.GOMAXPROCS(0)
+	workers := cores.Count()
 	rows := memory.PerQuery() / rowsPart / rowBytes
 	workers = min(workers, max(int(rows/fewestRows), 1))
 	return Limits{

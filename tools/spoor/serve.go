@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"spoor/engine/query/budget"
+	"spoor/internal/cores"
 	"spoor/internal/sockets"
 	"spoor/server"
 	"spoor/server/access/members"
@@ -149,6 +150,9 @@ func (c *serveCmd) Run(ctx context.Context, env *environment) (err error) {
 	}
 	if c.Memory != 0 && c.Memory < minMemory {
 		cfg.Logger.Warn("--memory limits the whole server, which needs more; using " + byteSize(minMemory).String())
+	}
+	if env.Getenv("GOMAXPROCS") == "" {
+		defer cores.AddSpare()()
 	}
 	plan := planMemory(int64(c.Memory))
 	cfg.MemoryBytes, cfg.QueryMemory = plan.store, budget.NewPool(plan.queries)

@@ -126,14 +126,14 @@ func (a *Account) Reset() {
 
 // Check ends the job if it was canceled or evicted, and waits if it is the turn of another one. Every long loop must call it.
 func (a *Account) Check() {
-	if a != nil && (a.job.stopped.Load() || a.job.pool.cores.mustAsk.Load()) {
+	if a != nil && (a.job.stopped.Load() || a.job.pool.scheduler.mustAsk.Load()) {
 		a.job.check()
 	}
 }
 
 func (j *job) check() {
 	if j.takesTurns.Load() && !j.stopped.Load() {
-		j.pool.cores.takeTurns(j)
+		j.pool.scheduler.takeTurns(j)
 	}
 	if j.ctx.Err() != nil {
 		panic(abort{context.Cause(j.ctx)})

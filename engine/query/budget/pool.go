@@ -24,9 +24,9 @@ var ErrCrowded = errors.New("other queries need the memory")
 // ended, as with ClickHouse's memory overcommit. So a large query cannot keep small ones out. Nobody waits in a circle, because a job
 // waits only for evicted jobs, and those wait for nothing. An evicted job runs again when it has room.
 type Pool struct {
-	size     int64
-	cores    *cores
-	retrying chan struct{} // held by the one evicted job that runs again
+	size      int64
+	scheduler *scheduler
+	retrying  chan struct{} // held by the one evicted job that runs again
 
 	mu      sync.Mutex
 	used    int64
@@ -51,7 +51,7 @@ type job struct {
 	stopped atomic.Bool // ctx has ended
 
 	takesTurns atomic.Bool
-	turns      int // guarded by the mu of cores
+	turns      int // guarded by the mu of the scheduler
 
 	// Guarded by pool.mu.
 	held       int64
@@ -68,7 +68,7 @@ const (
 
 // NewPool returns a pool of so many bytes.
 func NewPool(bytes int64) *Pool {
-	return &Pool{size: bytes, cores: newCores(), retrying: make(chan struct{}, 1), jobs: map[*job]struct{}{}, changed: make(chan struct{})}
+	return &Pool{size: bytes, scheduler: newScheduler(), retrying: make(chan struct{}, 1), jobs: map[*job]struct{}{}, changed: make(chan struct{})}
 }
 
 // PerQuery returns how many bytes one job may hold.
@@ -91,7 +91,7 @@ type Work func(ctx context.Context, memory *Account) error
 func (p *Pool) Run(ctx context.Context, work Work) error {
 	inTurns := func(ctx context.Context, a *Account) error {
 		a.job.takesTurns.Store(true)
-		p.cores.add(+1)
+		p.scheduler.add(+1)
 		defer a.LeaveCores()
 		a.Check()
 		return work(ctx, a)

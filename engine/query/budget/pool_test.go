@@ -109,7 +109,7 @@ func TestOtherPanicsAreNotHidden(t *testing.T) {
 		})
 	})
 	require.Zero(t, p.Stats().Used)
-	require.Zero(t, p.cores.running)
+	require.Zero(t, p.scheduler.running)
 }
 
 // working returns work of so many milliseconds, and counts it in running meanwhile.
@@ -128,7 +128,7 @@ func working(milliseconds int, running *atomic.Int32) Work {
 func TestLongQueriesLeaveAProcessorToWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(mib)
-		p.cores.count = 3
+		p.scheduler.count = 3
 		ctx, stop := context.WithCancel(t.Context())
 		var running atomic.Int32
 		var jobs sync.WaitGroup
@@ -155,14 +155,14 @@ func TestLongQueriesLeaveAProcessorToWrites(t *testing.T) {
 		require.EqualValues(t, 5, runningAfter(writesLinger), "without writes")
 		stop()
 		jobs.Wait()
-		require.Zero(t, p.cores.running)
+		require.Zero(t, p.scheduler.running)
 	})
 }
 
 func TestAJobThatWaitsForAParkedOneIsNoDeadlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(mib)
-		p.cores.count = 2
+		p.scheduler.count = 2
 		var running atomic.Int32
 		done := make(chan struct{})
 		go func() {

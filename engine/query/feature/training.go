@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 	"spoor/engine/query/aggregate"
 	"spoor/engine/query/scan"
 	"spoor/engine/query/source"
+	"spoor/internal/cores"
 	"spoor/segment"
 	"spoor/segment/batch"
 )
@@ -246,7 +246,7 @@ func (t *training) run(pieces [][]asked) error {
 		}
 	}
 	var workers sync.WaitGroup
-	for range min(len(pieces), runtime.GOMAXPROCS(0)) {
+	for range min(len(pieces), cores.Count()) {
 		workers.Go(work)
 	}
 	workers.Wait()

@@ -33,16 +33,23 @@ func Register(env *platform.Env, runner *Runner) {
 	env.HTTP.Add([]httpd.Route{
 		{Method: "GET", Path: "/api/query", Name: "query", Key: auth.Read, Restricted: true, HTTP: a.getQuery},
 		{Method: "POST", Path: "/api/query", Name: "query", Key: auth.Read, Restricted: true, MaxBody: httpd.SmallBody, HTTP: a.postQuery},
-		{Method: "GET", Path: "/api/query/complete", Name: "complete", Key: auth.Read, Restricted: true, HTTP: a.getComplete},
+		{Method: "GET", Path: "/api/query/complete", Name: "complete", Key: auth.Read, Restricted: true, HTTP: a.inTurn(a.getComplete)},
 		{Method: "POST", Path: "/api/query/persons", Name: "persons", Key: auth.Read, MaxBody: httpd.SmallBody, Audit: "user.list", HTTP: a.postPersons},
 		{Method: "GET", Path: "/api/query/running", Name: "running", Key: auth.Read, HTTP: a.getRunning},
-		{Method: "GET", Path: "/api/catalog", Name: "catalog", Key: auth.Read, Restricted: true, HTTP: a.getCatalog},
+		{Method: "GET", Path: "/api/catalog", Name: "catalog", Key: auth.Read, Restricted: true, HTTP: a.inTurn(a.getCatalog)},
 		{Method: "GET", Path: "/api/queries", Name: "queries", Key: auth.Read, Restricted: true, JSON: a.listQueries},
 		{Method: "GET", Path: "/api/queries/*", Name: "saved_query", Key: auth.Read, Restricted: true, JSON: a.getSaved},
 		{Method: "PUT", Path: "/api/queries/*", Name: "saved_query", Key: auth.Edit, MaxBody: httpd.SmallBody, Versioned: true, Audit: "query.save", JSON: a.putSaved},
 		{Method: "DELETE", Path: "/api/queries/*", Name: "saved_query", Key: auth.Edit, Versioned: true, Audit: "query.delete", JSON: a.saved.HandleDelete},
 		{Method: "GET", Path: "/api/analytics/*", Name: "analytics", Key: auth.Read, Restricted: true, HTTP: a.getAnalytics},
 	})
+}
+
+// inTurn lets a handler that reads events wait like a query.
+func (a *API) inTurn(handle func(*fasthttp.RequestCtx, httpd.Target) error) func(*fasthttp.RequestCtx, httpd.Target) error {
+	return func(ctx *fasthttp.RequestCtx, to httpd.Target) error {
+		return a.env.HTTP.WithQuerySlot(ctx, func(context.Context) error { return handle(ctx, to) })
+	}
 }
 
 // Options say how a client wants its query to run.

@@ -8,9 +8,10 @@ package admission
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"sync/atomic"
 	"time"
+
+	"spoor/internal/cores"
 )
 
 // Controller admits requests to what they share: memory, CPUs and the log. A request with events holds
@@ -76,7 +77,7 @@ const (
 
 // New returns a Controller.
 func New(opts Options) *Controller {
-	cpus := int64(2 * runtime.GOMAXPROCS(0)) // for each CPU, one request that runs and one that wakes up
+	cpus := int64(2 * cores.Count()) // for each CPU, one request that runs and one that wakes up
 	c := &Controller{
 		opts:          opts,
 		bodyBytes:     newSharedQuota(opts.BodyBytes),

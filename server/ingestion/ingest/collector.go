@@ -14,13 +14,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"spoor/engine/deadletter"
 	"spoor/engine/event"
+	"spoor/internal/cores"
 	"spoor/segment/batch"
 	"spoor/server/core/api"
 )
@@ -160,7 +160,7 @@ type Stats struct {
 // NewCollector returns a collector that commits to log until Close.
 func NewCollector(log Log, opts CollectorOptions) *Collector {
 	opts.setDefaults()
-	c := &Collector{log: log, opts: opts, decoders: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	c := &Collector{log: log, opts: opts, decoders: make(chan struct{}, cores.Count())}
 	c.work.L = &c.mu
 	c.drained.L = &c.mu
 	c.fairness.init(&c.mu)

@@ -2,10 +2,11 @@ package ingest
 
 import (
 	"math"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
+
+	"spoor/internal/cores"
 )
 
 // fairness keeps a key with many connections from slowing down a key with few, in a collector where
@@ -144,7 +145,7 @@ func (f *fairness) sleep(r *Request) {
 // as keep the CPUs busy.
 func (c *Collector) wakeLoop() {
 	f := &c.fairness
-	maxAwake := 2 * runtime.GOMAXPROCS(0)
+	maxAwake := 2 * cores.Count()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {

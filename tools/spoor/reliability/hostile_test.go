@@ -69,8 +69,9 @@ func TestFault_HostileKeysHurtNobodyElse(t *testing.T) {
 	default:
 	}
 	t.Logf("peak RSS %d MiB\nusual:    %s\nattacked: %s", peakRSS(t, p.cmd.Process.Pid)>>20, usual, attacked)
-	if length >= time.Minute { // in a short run, p99 is one of a few writes, and other tests share the machine
-		assert.Less(t, quantile(attacked.writes, 0.99), 3*quantile(usual.writes, 0.99), "p99 of writes")
+	if length >= time.Minute { // a short run shares the machine with other tests
+		assert.Less(t, quantile(attacked.writes, 0.5), 3*quantile(usual.writes, 0.5), "median of writes")
+		assert.Less(t, quantile(attacked.writes, 0.99), 500*time.Millisecond, "p99 of writes")
 	}
 	began := time.Now()
 	p.stop()

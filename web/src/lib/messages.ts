@@ -64,7 +64,9 @@ const texts: Record<string, string | ((...found: string[]) => string)> = {
   ),
 
   // The state of the server.
-  'too many queries are waiting for their turn, of which a key runs %d at once; try again': t('Too many queries are running. Try again.'),
+  'too many queries are waiting for their turn, of which a key runs %d at once; try again': t(
+    'Too many queries are running. Try again.',
+  ),
   'the request exceeded its time limit; narrow the time range or the events': t(
     'This takes too long. Choose a shorter period or fewer events.',
   ),

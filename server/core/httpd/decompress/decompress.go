@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zlib"
 	"github.com/klauspost/compress/zstd"
+
+	"spoor/internal/cores"
 )
 
 // Encoding is how a body is compressed.
@@ -74,7 +75,7 @@ type decompressWorker struct {
 
 // NewDecompressor returns a Decompressor. Close frees its decoders.
 func NewDecompressor() *Decompressor {
-	d := &Decompressor{workers: make(chan *decompressWorker, runtime.GOMAXPROCS(0))}
+	d := &Decompressor{workers: make(chan *decompressWorker, cores.Count())}
 	d.pieces.New = func() any { return new([pieceBytes]byte) }
 	for range cap(d.workers) {
 		d.workers <- new(decompressWorker)
