@@ -88,7 +88,7 @@ func (p memoryPlan) enforce(queries *budget.Pool, log *slog.Logger, keepsRuntime
 		for limit := int64(0); ; {
 			metrics.Read(sample)
 			live := int64(sample[0].Value.Uint64())
-			queries.Watch(live, p.heap-p.heap/8)
+			queries.Watch(live, p.heapLimit(kept))
 			least = min(least, live-queries.Stats().Used)
 			if time.Since(measured) > keptFor {
 				kept, least, measured = least, math.MaxInt64, time.Now()

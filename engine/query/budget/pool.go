@@ -34,6 +34,7 @@ type Pool struct {
 	jobs    map[*job]struct{}
 	changed chan struct{} // closed and replaced when memory is given back
 	stats   Stats
+	begun   uint64 // jobs
 }
 
 // Stats describes a pool.
@@ -57,6 +58,7 @@ type job struct {
 	held       int64
 	byUse      [uses]int64
 	heapBefore int64
+	number     uint64 // in the order of their beginning
 	evictedAt  time.Time
 }
 
@@ -141,20 +143,29 @@ func (p *Pool) Hold(bytes int64, evict func()) (release func()) {
 	}
 }
 
-// Watch is the last resort against memory that nobody has reserved. Call it often with the bytes of the live heap and their limit.
-// Beyond the limit, it evicts the jobs during which the heap has grown much. A heap that was full before is not their fault.
+// Watch is the last resort if the heap is full although the pool is not: other parts of the process have grown, or a job has not
+// reserved what it uses. Call it often with the bytes of the live heap and their limit. Each new figure near the limit evicts the largest
+// job. Small ones are spared until the heap is beyond it; then the oldest goes during which the heap has grown much.
 func (p *Pool) Watch(heap, limit int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	isNew := heap != p.heap
 	p.heap = heap
-	if heap <= limit {
+	if !isNew || heap <= limit-limit/8 {
 		return
 	}
+	if largest := p.largest(nil, 0); largest != nil && largest.held > p.size/8 {
+		p.evict(largest)
+		return
+	}
+	var oldest *job
 	for j := range p.jobs {
-		if heap-j.heapBefore > p.size/4 {
-			p.evict(j)
+		isSuspect := heap > limit && heap-j.heapBefore > p.size/4 && j.evictedAt.IsZero()
+		if isSuspect && (oldest == nil || j.number < oldest.number) {
+			oldest = j
 		}
 	}
+	p.evict(oldest)
 }
 
 func (p *Pool) begin(ctx context.Context) *job {
@@ -162,7 +173,8 @@ func (p *Pool) begin(ctx context.Context) *job {
 	j.ctx, j.cancel = context.WithCancelCause(ctx)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	j.heapBefore = p.heap
+	p.begun++
+	j.heapBefore, j.number = p.heap, p.begun
 	p.jobs[j] = struct{}{}
 	return j
 }

@@ -88,16 +88,25 @@ func TestAnEvictedJobThatIsStuckIsNotWaitedFor(t *testing.T) {
 	})
 }
 
-func TestWatchEvictsOnlyJobsDuringWhichTheHeapHasGrown(t *testing.T) {
+func TestAFullHeapEvictsLargeJobsFirst(t *testing.T) {
 	p := NewPool(100 * mib)
-	p.Watch(500*mib, 300*mib)
-	err := p.RunOnce(t.Context(), func(ctx context.Context, _ *Account) error {
-		p.Watch(510*mib, 300*mib)
-		require.NoError(t, ctx.Err())
-		p.Watch(540*mib, 300*mib)
-		return ctx.Err()
+	p.Watch(260*mib, 300*mib)
+	err := p.RunOnce(t.Context(), func(small context.Context, _ *Account) error {
+		require.ErrorIs(t, p.RunOnce(t.Context(), func(large context.Context, a *Account) error {
+			a.Reserve(20*mib, Cells)
+			p.Watch(290*mib, 300*mib)
+			return large.Err()
+		}), ErrCrowded)
+		p.Watch(299*mib, 300*mib)
+		require.NoError(t, small.Err())
+		p.Watch(301*mib, 300*mib)
+		return small.Err()
 	})
 	require.ErrorIs(t, err, ErrCrowded)
+	require.NoError(t, p.RunOnce(t.Context(), func(ctx context.Context, _ *Account) error {
+		p.Watch(310*mib, 300*mib)
+		return ctx.Err()
+	}), "the heap was full before")
 }
 
 func TestOtherPanicsAreNotHidden(t *testing.T) {

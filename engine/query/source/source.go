@@ -113,8 +113,14 @@ type Source struct {
 
 // Open returns the source of a query on a view. now is the time of `last 7d` and other relative ranges.
 func (s *Shared) Open(ctx context.Context, memory *budget.Account, q *parser.Query, view *engine.View, now time.Time) *Source {
+	x := s.newSource(ctx, memory, q, view, now)
+	x.listDays()
+	return x
+}
+
+func (s *Shared) newSource(ctx context.Context, memory *budget.Account, q *parser.Query, view *engine.View, now time.Time) *Source {
 	x := &Source{
-		Shared: s, ctx: ctx, Memory: memory, View: view, Units: view.Identity, names: map[string]uint32{},
+		Shared: s, ctx: ctx, Memory: memory, View: view, Units: view.Identity,
 		Calendar: Calendar{Query: q, Location: q.Location(), Now: now, maxPeriods: s.Limits.Buckets},
 		Guard:    result.Guard{Limit: q.Limit},
 		traits:   &traits{byField: map[string]*scan.Trait{}, memory: memory},
@@ -126,10 +132,19 @@ func (s *Shared) Open(ctx context.Context, memory *budget.Account, q *parser.Que
 		x.Units = x.accounts(q.Counting)
 	}
 	x.Persons.Hi = uint32(x.Units.Persons())
+	return x
+}
+
+// listDays finds the days and the event names of the view.
+func (x *Source) listDays() {
+	const fileBytes, nameBytes = 192, 80
+	view, files := x.View, 0
+	x.names = map[string]uint32{}
 	byDay := map[int32]int{}
 	for _, r := range view.Segments {
 		x.BytesBefore += r.BytesRead()
 		r.Days(func(day int32, sections []segment.Section) {
+			files++
 			i, ok := byDay[day]
 			if !ok {
 				i = len(x.Days)
@@ -149,7 +164,7 @@ func (s *Shared) Open(ctx context.Context, memory *budget.Account, q *parser.Que
 		})
 	}
 	slices.SortFunc(x.Days, func(a, b Day) int { return int(a.Number) - int(b.Number) })
-	return x
+	x.Memory.Reserve(files*fileBytes+len(x.names)*nameBytes, budget.Events)
 }
 
 // Restrict hides the events of all persons outside a range. Call it before anything is selected. Cohorts and the values
@@ -187,7 +202,12 @@ func (x *Source) TraitErr() error { return x.traits.err }
 // newInner returns another query that the result of this one needs, on the same view and at the same time.
 func (x *Source) newInner(q *parser.Query) *Source {
 	x.Memory.Check()
-	inner := x.Open(x.ctx, x.Memory, q, x.View, x.Now)
+	inner := x.newSource(x.ctx, x.Memory, q, x.View, x.Now)
+	if x.names != nil && q.Counting == nil && x.Query.Counting == nil { // days remember the merged persons or accounts
+		inner.Days, inner.EventNames, inner.names = x.Days, x.EventNames, x.names
+	} else {
+		inner.listDays()
+	}
 	inner.nesting = x.nesting
 	inner.traits = x.traits
 	return inner

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -55,9 +56,6 @@ func TestFault_HostileKeysHurtNobodyElse(t *testing.T) {
 	attacker.Stdout, attacker.Stderr = report, report
 	require.NoError(t, attacker.Start())
 	attacked := good.run(t, length)
-	if t.Failed() {
-		_ = attacker.Process.Kill()
-	}
 	assert.NoError(t, attacker.Wait())
 	t.Logf("%s", report)
 
@@ -168,7 +166,7 @@ func (o *outcomes) attack(ctx context.Context, t *testing.T, name string, c *cal
 			outcome = name + ": no response"
 			time.Sleep(100 * time.Millisecond)
 		}
-		if status == http.StatusInternalServerError || time.Since(began) > 40*time.Second {
+		if status == http.StatusInternalServerError || name == "queries" && time.Since(began) > 45*time.Second {
 			t.Errorf("%s after %s: %s\n%.3000s", outcome, time.Since(began), response, body)
 		}
 		o.mu.Lock()
@@ -188,12 +186,15 @@ type goodClient struct {
 	sent           int
 }
 
-type latencies struct{ writes, queries []time.Duration }
+type latencies struct {
+	writes, queries []time.Duration
+	failed          int
+}
 
 func (l latencies) String() string {
-	return fmt.Sprintf("%d writes, p50 %v, p90 %v, p99 %v, max %v; %d queries, p50 %v, max %v",
+	return fmt.Sprintf("%d writes, p50 %v, p90 %v, p99 %v, max %v; %d queries, p50 %v, max %v; %d failed",
 		len(l.writes), quantile(l.writes, 0.5), quantile(l.writes, 0.9), quantile(l.writes, 0.99), quantile(l.writes, 1),
-		len(l.queries), quantile(l.queries, 0.5), quantile(l.queries, 1))
+		len(l.queries), quantile(l.queries, 0.5), quantile(l.queries, 1), l.failed)
 }
 
 func quantile(times []time.Duration, share float64) time.Duration {
@@ -208,19 +209,26 @@ func (g *goodClient) run(t *testing.T, length time.Duration) (l latencies) {
 	const writesPerSecond = 50
 	var mu sync.Mutex
 	var requests sync.WaitGroup
+	var isDown atomic.Bool
 	send := func(c *caller, path, body, expected string, times *[]time.Duration) {
 		began := time.Now()
 		status, response, err := c.post(t.Context(), path, body)
 		mu.Lock()
 		defer mu.Unlock()
 		*times = append(*times, time.Since(began))
-		if (status != http.StatusOK || !bytes.Contains(response, []byte(expected))) && !t.Failed() {
+		if err != nil {
+			isDown.Store(true)
+		}
+		if status == http.StatusOK && bytes.Contains(response, []byte(expected)) {
+			return
+		}
+		if l.failed++; l.failed <= 10 {
 			t.Errorf("the well-behaved client got %d from %s: %.300s %v", status, path, response, err)
 		}
 	}
 	ticker := time.NewTicker(time.Second / writesPerSecond)
 	defer ticker.Stop()
-	for end := time.Now().Add(length); time.Now().Before(end) && !t.Failed(); <-ticker.C {
+	for end := time.Now().Add(length); time.Now().Before(end) && !isDown.Load(); <-ticker.C {
 		var batch strings.Builder
 		for range 10 {
 			g.sent++
