@@ -239,9 +239,6 @@ func (db *DB) TraitUsage(source string) person.Usage {
 	return db.state().traits.Usage(person.SourceOf(source))
 }
 
-// DefaultTraitBytes returns a quota for the traits of a source, which are in memory, that suits this node.
-func (db *DB) DefaultTraitBytes() int64 { return max(db.opts.MemoryBytes/2, 32<<20) }
-
 // applyIdentify links ids and sets traits.
 func (db *DB) applyIdentify(index uint64, guard *person.Guard, quota *person.Quota, calls []person.IdentifyCall) Result {
 	hasRoom := db.hasRoom(len(calls))

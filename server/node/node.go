@@ -48,6 +48,7 @@ type Config struct {
 	Logger   *slog.Logger // default: discard
 
 	MemoryBytes int64         // for recent events and caches
+	MemoryLimit int64         // bytes of the whole process, by which quotas are sized; 0 for none
 	QueryMemory *budget.Pool  // of all projects; default: that of query.DefaultLimits
 	FlushRows   int           // events after which the memtable is written to a file
 	EraseWithin time.Duration // how long deleted data may stay in files
@@ -146,6 +147,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.raftLog = NewRaftLog(n.raft)
 	n.store = store.New(n.raftLog, n.db, time.Now)
 	n.store.CheckVersion = n.raft.CheckVersion
+	n.store.MemoryLimit = cfg.MemoryLimit
 	n.maintenance = NewMaintenance(n.store)
 	n.maintenance.FS = fsys
 	n.maintenance.DataDir = cfg.DataDir

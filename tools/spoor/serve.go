@@ -155,7 +155,7 @@ func (c *serveCmd) Run(ctx context.Context, env *environment) (err error) {
 		defer cores.AddSpare()()
 	}
 	plan := planMemory(int64(c.Memory))
-	cfg.MemoryBytes, cfg.QueryMemory = plan.store, budget.NewPool(plan.queries)
+	cfg.MemoryLimit, cfg.MemoryBytes, cfg.QueryMemory = plan.total, plan.store, budget.NewPool(plan.queries)
 	defer plan.enforce(cfg.QueryMemory, cfg.Logger, env.Getenv("GOMEMLIMIT") != "")()
 	defer exitOnSecondSignal(ctx, cfg.Logger)()
 	n, err := node.Open(ctx, cfg)

@@ -55,6 +55,9 @@ type Member struct {
 
 // Store commits entries to the log of one node, and gives access to the database that applies them.
 type Store struct {
+	// MemoryLimit is that of the whole process in bytes, or 0 if there is none.
+	MemoryLimit int64
+
 	Log       Log
 	DB        *engine.DB // for reading; only the log changes it
 	Documents *docstore.Store

@@ -16,7 +16,7 @@ import (
 // DeadLetterBounds returns the limits for dead letters from the current policy.
 func (p *Pipeline) DeadLetterBounds(now time.Time) deadletter.Bounds {
 	l := p.current().policy.DeadLetters
-	b := deadletter.Bounds{Bytes: l.MaxBytes, Oldest: now.AddDate(0, 0, -l.MaxDays).UnixMicro(), Fair: true}
+	b := deadletter.Bounds{Bytes: p.deadLetterBytes(l), Oldest: now.AddDate(0, 0, -l.MaxDays).UnixMicro(), Fair: true}
 	b.Fair = p.store != nil && p.store.Supports(engine.DeadLettersEntry(b, nil))
 	return b
 }

@@ -92,8 +92,8 @@ func DefaultPolicy() Policy {
 		UnknownEvents: schema.Off,
 		Enrich:        enrich.Settings{UserAgent: true, Campaign: true, Country: true},
 		Consent:       ConsentPolicy{Unknown: consentDeny, Action: consentDrop},
-		DeadLetters:   DeadLetterPolicy{MaxBytes: 128 << 20, MaxDays: 30},
-		Quotas:        Quotas{EventNames: 5000, PropertyNames: 20_000, EventDays: 200_000, TraitNames: person.MaxTraitPaths},
+		DeadLetters:   DeadLetterPolicy{MaxBytes: defaultDeadLetterBytes, MaxDays: 30},
+		Quotas:        Quotas{EventNames: 5000, PropertyNames: 20_000, EventDays: defaultEventDays, TraitNames: person.MaxTraitPaths},
 		Redact: Redact{
 			Scope: scopeEnforced, IP: ipTruncate,
 			Email: actMask, Phone: actMask, Card: actMask, IBAN: actMask, JWT: actMask, Keys: actMask,
@@ -108,6 +108,35 @@ func ReadPolicy(text []byte) (Policy, error) {
 		return p, fmt.Errorf("invalid policy: %.200s", strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return p, p.check()
+}
+
+// Dead letters, sections and traits take memory. On a small server, these defaults give way to a share of it; other values hold as they are.
+const (
+	defaultDeadLetterBytes = 128 << 20
+	defaultEventDays       = 200_000
+)
+
+// memoryShare returns one part in so many of the server's memory.
+func (p *Pipeline) memoryShare(parts int64) int64 {
+	const withoutLimit = 4 << 30
+	if p.store == nil || p.store.MemoryLimit == 0 {
+		return withoutLimit / parts
+	}
+	return p.store.MemoryLimit / parts
+}
+
+func (p *Pipeline) deadLetterBytes(l DeadLetterPolicy) int64 {
+	if l.MaxBytes != defaultDeadLetterBytes {
+		return l.MaxBytes
+	}
+	return min(l.MaxBytes, p.memoryShare(32))
+}
+
+func (p *Pipeline) eventDays(q *Quotas) int64 {
+	if q.EventDays != defaultEventDays {
+		return int64(q.EventDays)
+	}
+	return min(defaultEventDays, p.memoryShare(16<<10))
 }
 
 // Limits of a DeadLetterPolicy.

@@ -212,12 +212,12 @@ func (p *Pipeline) admitDay(source, name string, day int32, events int64, q *Quo
 	u := l.use(source, quotaDays)
 	u.events += events
 	if _, isKnown := l.known[l.hashDay(name, day)]; !isKnown {
-		if u.Used >= int64(q.EventDays)+u.events/eventsPerDay {
+		if u.Used >= p.eventDays(q)+u.events/eventsPerDay {
 			date := time.UnixMicro(int64(day) * segment.MicrosPerDay).UTC().Format(time.DateOnly)
 			l.reject(u, date+" "+name)
 			return refusal(CodeQuota, "timestamp", fmt.Sprintf(
 				"there is no such event on %s yet, and the source has used its quota of %d new pairs of event name and date a day; check its timestamps, or raise quotas.%s in the policy",
-				date, q.EventDays, quotaDays), 0)
+				date, p.eventDays(q), quotaDays), 0)
 		}
 		u.Used++
 		l.known[l.hashDay(name, day)] = struct{}{}
@@ -283,7 +283,7 @@ func (w *worker) nameQuota(d *event.Draft, n *named) event.Verdict {
 
 func (p *Pipeline) traitQuota() person.Quota {
 	q := p.current().policy.Quotas
-	return person.Quota{Names: q.TraitNames, Bytes: cmp.Or(q.TraitBytes, p.store.DB.DefaultTraitBytes())}
+	return person.Quota{Names: q.TraitNames, Bytes: cmp.Or(q.TraitBytes, max(p.memoryShare(8), 32<<20))}
 }
 
 // TraitsOverQuota counts an identify call that has lost traits to a quota of its source, and returns what to tell the client. It
@@ -321,7 +321,7 @@ func (p *Pipeline) quotaUses(source string) []QuotaUse {
 		case quotaProperties:
 			u.Limit = int64(names.PropertyNames)
 		case quotaDays:
-			u.Limit = int64(names.EventDays) + u.events/eventsPerDay
+			u.Limit = p.eventDays(&names) + u.events/eventsPerDay
 		case quotaTraits:
 			u.Used, u.Limit = int64(p.store.DB.TraitUsage(u.Source).Names), int64(traits.Names)
 		case quotaTraitBytes:
