@@ -72,9 +72,6 @@ const DAY = 86_400_000;
 const MAX_HELD = 100;
 const MAX_UNSETTLED = 200; // events for the beacon
 
-/** A user ID without the signature of the backend, which changes with the secret. */
-const unsigned = (userId = "") => userId.replace(/\.[\da-f]{64}$/, "");
-
 /** State that ends with the page. */
 function memoryKeeper(): StateKeeper {
   let state: State = {};
@@ -262,7 +259,7 @@ export function init(options: Options, parts: Parts = {}): Client {
     page: (properties, options) => capture(PAGE, properties, undefined, options),
     identify: (userId, traits, options) => {
       const state = keeper.get();
-      if (state.userId && unsigned(state.userId) !== unsigned(String(userId))) {
+      if (state.userId && state.userId !== String(userId)) {
         client.reset();
       }
       keeper.get().userId = String(userId);
@@ -297,7 +294,7 @@ export function init(options: Options, parts: Parts = {}): Client {
     variant: (experiment, unit) => {
       const { userId, anonymousId } = person();
       const expose = (properties: Members) => capture(EXPOSURE, properties);
-      const variant = parts.variant?.(experiment, unit || unsigned(userId) || (anonymousId as string), o, session(now()), expose);
+      const variant = parts.variant?.(experiment, unit || userId || (anonymousId as string), o, session(now()), expose);
       keeper.save();
       return variant || "";
     },
