@@ -33,17 +33,17 @@ func TestAQueryReservesBeforeItAllocates(t *testing.T) {
 	}
 	for _, c := range []struct {
 		text string
-		use  budget.Use
+		says string
 	}{
-		{"funnel " + times(64, "any", " -> ") + " by price" + minutes, budget.Cells},
-		{"trend " + times(19, "p1(price)", ", ") + " of any by price" + minutes, budget.Cells},
-		{"trend " + times(32, "count", ", ") + " of any" + minutes, budget.Cells},
-		{"sessions by price" + minutes, budget.Cells},
-		{"retention a -> a for 400 by price" + minutes, budget.Persons},
-		{"lifecycle a by price" + minutes, budget.Cells},
-		{"stickiness a by price" + minutes, budget.Cells},
-		{"trend median(list[]) of a", budget.Events},
-		{"trend count of (" + strings.Join(names, " or ") + ")[" + strings.Join(traits, " or ") + "]", budget.Conditions},
+		{"funnel " + times(64, "any", " -> ") + " by price" + minutes, "a longer period"},
+		{"trend " + times(19, "p1(price)", ", ") + " of any by price" + minutes, "a longer period"},
+		{"trend " + times(32, "count", ", ") + " of any" + minutes, "a longer period"},
+		{"sessions by price" + minutes, "a longer period"},
+		{"retention a -> a for 400 by price" + minutes, "a longer period"},
+		{"lifecycle a by price" + minutes, "a longer period"},
+		{"stickiness a by price" + minutes, "a longer period"},
+		{"trend median(list[]) of a", "reads at once"},
+		{"trend count of (" + strings.Join(names, " or ") + ")[" + strings.Join(traits, " or ") + "]", "its conditions"},
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -51,7 +51,7 @@ func TestAQueryReservesBeforeItAllocates(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		var tooMuch *budget.LimitError
 		require.ErrorAs(t, err, &tooMuch, "%.60s", c.text)
-		require.Equal(t, c.use, tooMuch.Use, "%.60s", c.text)
+		require.ErrorContains(t, err, c.says, "%.60s", c.text)
 		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(64<<20), "%.60s", c.text)
 		require.Zero(t, pool.Stats().Used)
 	}

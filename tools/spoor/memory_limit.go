@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"math"
@@ -25,6 +26,10 @@ const (
 	unknownMemory = 1 << 30
 	// defaultStoreBytes is the most that recent events and caches take without --memory. Beyond it, the page cache does as well.
 	defaultStoreBytes = 256 << 20
+	// fixedBytes do not shrink with the limit, such as the largest request and the statistics of sources. A small server takes them
+	// from the share of recent events and caches, down to minStoreBytes.
+	fixedBytes    = 256 << 20
+	minStoreBytes = 32 << 20
 )
 
 // memoryPlan divides the memory of the process. All fields are bytes.
@@ -47,11 +52,10 @@ func planMemory(flag int64) memoryPlan {
 }
 
 func divideMemory(flag, available int64) memoryPlan {
-	total := max(flag, minMemory)
-	store := total / 4
+	total := max(cmp.Or(flag, available), minMemory)
+	store := min(total/4, max((total-fixedBytes)/3, minStoreBytes))
 	if flag == 0 {
-		total = max(available, minMemory)
-		store = min(total/4, defaultStoreBytes)
+		store = min(store, defaultStoreBytes)
 	}
 	return memoryPlan{total: total, heap: total / 4 * 3, store: store, queries: total / 4}
 }

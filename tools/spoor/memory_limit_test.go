@@ -9,6 +9,7 @@ import (
 func TestTheMemoryIsDivided(t *testing.T) {
 	require.Equal(t, memoryPlan{total: 1 << 30, heap: 768 << 20, store: 256 << 20, queries: 256 << 20}, divideMemory(1<<30, 16<<30))
 	require.Equal(t, memoryPlan{total: 16 << 30, heap: 12 << 30, store: 256 << 20, queries: 4 << 30}, divideMemory(0, 16<<30))
+	require.EqualValues(t, 64<<20, divideMemory(0, 448<<20).store)
 	require.Equal(t, divideMemory(minMemory, 16<<30), divideMemory(1, 16<<30))
 }
 
