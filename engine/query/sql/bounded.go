@@ -213,8 +213,7 @@ func (m *mode) Close() error {
 
 func (m *mode) release(bytes int) {
 	m.held -= bytes
-	m.data.held -= bytes
-	m.data.memory.Release(bytes)
+	m.data.release(bytes)
 }
 
 func (m *mode) Value(ctx sqlite3.Context) {

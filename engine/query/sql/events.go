@@ -474,7 +474,7 @@ func (s *snapshot) days(sel *selection, newest bool) func() ([]ref, error) {
 	var current []int
 	held := 0
 	return func() ([]ref, error) {
-		s.held -= held
+		s.release(held)
 		held = 0
 		for _, i := range current {
 			for number := range s.sections[i].Blocks() {

@@ -185,3 +185,23 @@ func TestFunctionsInGoHaveBounds(t *testing.T) {
 	require.NoError(t, err, "each group gives its memory back")
 	require.Equal(t, []any{int64(500), "a<1>b<22>", "a1b", int64(1), "22", int64(4), int64(2)}, result.Rows[0])
 }
+
+func TestAScanGivesBackTheBlocksThatItHasRead(t *testing.T) {
+	const days, perDay = 200, 50
+	var lines []string
+	for i := range days * perDay {
+		at := time.Date(2026, 1, 1+i/perDay, 0, 0, i%perDay, 0, time.UTC).Format(time.RFC3339)
+		lines = append(lines, fmt.Sprintf(`{"eventId":"e%d","eventName":"view","userId":"u","timestamp":%q,"properties":{"price":%d}}`, i, at, i))
+	}
+	pool := budget.NewPool(128 << 20)
+	e := sql.New(openStore(t, lines...), sql.LimitsFor(pool))
+	for _, text := range []string{"select timestamp, price from events", "select timestamp, price from events order by timestamp"} {
+		var used []int64
+		require.NoError(t, e.Stream(t.Context(), sql.Statement{Text: text}, func([]any) error {
+			used = append(used, pool.Stats().Used)
+			return nil
+		}))
+		require.Len(t, used, days*perDay)
+		require.Less(t, used[len(used)-1]-used[0], int64(1<<20), text)
+	}
+}

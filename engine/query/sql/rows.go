@@ -128,7 +128,7 @@ func (s *snapshot) open(view *engine.View) error {
 	return nil
 }
 
-// hold counts memory that is kept until the query ends.
+// hold counts memory until it is released or the query ends.
 func (s *snapshot) hold(bytes int) error {
 	if s.held += bytes; s.held > s.maxHeld {
 		return &LimitError{fmt.Sprintf("the SQL needs more than %d MB of memory for a join or an index", s.maxHeld>>20)}
@@ -137,6 +137,12 @@ func (s *snapshot) hold(bytes int) error {
 		s.memory.Reserve(bytes, budget.SQL)
 		return nil
 	})
+}
+
+// release undoes hold.
+func (s *snapshot) release(bytes int) {
+	s.held -= bytes
+	s.memory.Release(bytes)
 }
 
 // person returns the name of a person, which is the same for all of their rows.
@@ -214,11 +220,11 @@ func (s *snapshot) block(sec *section, fields []field, number, row int) (*block,
 func (s *snapshot) forget(sec *section, number int) {
 	if sec.keys != nil && sec.keys[number] != nil {
 		sec.keys[number] = nil
-		s.held -= blockBytes
+		s.release(blockBytes)
 	}
 	for _, blocks := range sec.columns {
 		if blocks != nil && blocks[number].ready {
-			s.held -= blocks[number].bytes()
+			s.release(blocks[number].bytes())
 			blocks[number] = block{}
 		}
 	}
