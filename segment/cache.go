@@ -15,7 +15,8 @@ import (
 // All readers of a store share it. Its size is limited in bytes. A nil *Cache is valid and caches
 // nothing.
 type Cache struct {
-	c pageCache
+	c           pageCache
+	directories directories
 }
 
 // pageCache is an otter.Cache. With the generic type in the field, the compiler would instantiate
@@ -38,11 +39,16 @@ type cached struct {
 	bytes   uint32
 }
 
+// entryBytes is the memory of an entry without its content: a node, its share of the hash table, and the frequency sketch.
+const entryBytes = 192
+
+// NewCache returns a cache of so many bytes. Directories take as many again, until LimitDirectories is called.
 func NewCache(maxBytes int64) *Cache {
-	return &Cache{otter.Must(&otter.Options[cacheKey, cached]{
+	pages := otter.Must(&otter.Options[cacheKey, cached]{
 		MaximumWeight: uint64(maxBytes),
-		Weigher:       func(_ cacheKey, v cached) uint32 { return v.bytes + 96 },
-	})}
+		Weigher:       func(_ cacheKey, v cached) uint32 { return v.bytes + entryBytes },
+	})
+	return &Cache{c: pages, directories: directories{limit: maxBytes}}
 }
 
 func (c *Cache) get(k cacheKey) (cached, bool) {

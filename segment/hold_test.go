@@ -132,3 +132,32 @@ func TestDamageOfAHeldFileIsNoticed(t *testing.T) {
 	}
 	require.Greater(t, noticed, 150)
 }
+
+func TestDirectoriesStayWithinTheirLimit(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 5))
+	m := randomModel(r, 20_000, 40, 5, 900)
+	file := &countedFile{Reader: bytes.NewReader(m.write(t))}
+	cache := segment.NewCache(64 << 20)
+	s, err := segment.Open(file, file.Size(), "many sections", cache)
+	require.NoError(t, err)
+	scan := func() (reads int) {
+		before, at := file.reads, 0
+		for i := range s.Sections() {
+			sec := &s.Sections()[i]
+			m.checkSection(t, r, sec, m.order[at:at+sec.Rows()])
+			at += sec.Rows()
+		}
+		m.checkTimelines(t, s)
+		return file.reads - before
+	}
+	scan()
+	require.Zero(t, scan(), "with room, each is read once")
+
+	cache.LimitDirectories(32 << 10)
+	scan()
+	require.Greater(t, scan(), len(s.Sections())/2, "most were dropped")
+
+	cache.LimitDirectories(64 << 20)
+	scan()
+	require.Zero(t, scan())
+}

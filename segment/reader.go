@@ -175,6 +175,7 @@ func (r *Reader) parseFooter(b []byte) error {
 	for i := range r.sections {
 		s := &r.sections[i]
 		s.r = r
+		s.number = int32(i)
 		day += int32(l.Varint())
 		s.day = day
 		if name := l.Uvarint(); name < uint64(len(names)) {
@@ -276,23 +277,8 @@ func (r *Reader) HasPath(path string) bool {
 // SharedColumns returns the number of shared columns in all sections of a file.
 func (r *Reader) SharedColumns() int { return r.shared }
 
-// A file with more than maxKeptSections does not keep what it has decoded of sections below minKeptRows. It would take several
-// times the memory of their events.
-const (
-	maxKeptSections = 2048
-	minKeptRows     = 32
-)
-
-// keeps reports whether the directory and the persons of so many rows stay in memory.
-func (r *Reader) keeps(rows int) bool {
-	return rows >= minKeptRows || len(r.sections) <= maxKeptSections || r.memory != nil
-}
-
-// describing reads a region that describes so many rows, through the cache if the reader will not keep it.
-func (r *Reader) describing(rows int, ref ref) ([]byte, error) {
-	if !r.keeps(rows) {
-		return r.cachedRegion(ref)
-	}
+// describing reads a region that describes rows. The caller keeps what it decodes, so the bytes are not cached.
+func (r *Reader) describing(ref ref) ([]byte, error) {
 	b, err := r.region(ref)
 	if err != nil {
 		return nil, fmt.Errorf("read segment %s: %w", r.name, err)
@@ -319,15 +305,15 @@ func (r *Reader) Persons(day int32) (*index.Persons, error) {
 	if i == len(r.days) || r.days[i].day != day {
 		return nil, fmt.Errorf("read segment %s: no day %d", r.name, day)
 	}
-	return r.personSet(r.days[i].timeline.present, r.days[i].persons, &r.persons[i])
+	return r.personSet(r.days[i].persons, &r.persons[i], part{dayPersons, int32(i)})
 }
 
-// personSet reads the set of persons of so many rows, usually once.
-func (r *Reader) personSet(rows int, ref ref, kept *atomic.Pointer[index.Persons]) (*index.Persons, error) {
+// personSet reads a set of persons, unless it is still kept.
+func (r *Reader) personSet(ref ref, kept *atomic.Pointer[index.Persons], which part) (*index.Persons, error) {
 	if p := kept.Load(); p != nil {
 		return p, nil
 	}
-	b, err := r.describing(rows, ref)
+	b, err := r.describing(ref)
 	if err != nil {
 		return nil, err
 	}
@@ -335,8 +321,8 @@ func (r *Reader) personSet(rows int, ref ref, kept *atomic.Pointer[index.Persons
 	if err != nil {
 		return nil, fmt.Errorf("read segment %s: %w", r.name, corrupt("persons at %d: %v", ref.off, err))
 	}
-	if r.keeps(rows) {
-		kept.Store(p)
+	if kept.CompareAndSwap(nil, p) {
+		r.cache.keep(r, which, personsBytes+2*len(b))
 	}
 	return p, nil
 }

@@ -15,6 +15,7 @@ import (
 // Section holds the events of one day and event name, sorted by person and time.
 type Section struct {
 	r                *Reader
+	number           int32 // in r.sections
 	day              int32
 	name             string
 	rows, distinct   int
@@ -64,7 +65,7 @@ func (s *Section) Reader() *Reader { return s.r }
 
 // Persons returns the persons when the section was written.
 func (s *Section) Persons() (*index.Persons, error) {
-	return s.r.personSet(s.rows, s.personsRef, &s.persons)
+	return s.r.personSet(s.personsRef, &s.persons, part{sectionPersons, s.number})
 }
 
 // directory loads the columns and the block index.
@@ -72,7 +73,7 @@ func (s *Section) directory() (*sectionDir, error) {
 	if d := s.dir.Load(); d != nil {
 		return d, nil
 	}
-	b, err := s.r.describing(s.rows, s.dirRef)
+	b, err := s.r.describing(s.dirRef)
 	if err != nil {
 		return nil, err
 	}
@@ -98,8 +99,8 @@ func (s *Section) directory() (*sectionDir, error) {
 		return nil, fmt.Errorf("read segment %s: %w", s.r.name, corrupt("columns of %s", s.name))
 	}
 	d.indexPaths(s)
-	if s.r.keeps(s.rows) {
-		s.dir.Store(d)
+	if s.dir.CompareAndSwap(nil, d) {
+		s.r.cache.keep(s.r, part{sectionColumns, s.number}, d.bytes())
 	}
 	return d, nil
 }

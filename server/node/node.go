@@ -181,6 +181,9 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
+// The decoded directories of all files take one part in directoryShare of the memory of the process.
+const directoryShare = 24
+
 func (n *Node) openEngine() (err error) {
 	cfg := &n.cfg
 	offloading := cfg.Archive.offloadOptions(n.fs)
@@ -202,6 +205,9 @@ func (n *Node) openEngine() (err error) {
 		OnDamage:    n.checks.noteDamage,
 		Cold:        offloading,
 	})
+	if err == nil && cfg.MemoryLimit > 0 {
+		n.db.Cache().LimitDirectories(cfg.MemoryLimit / directoryShare)
+	}
 	return err
 }
 
