@@ -19,6 +19,7 @@ import (
 	"spoor/server/analytics/queries"
 	"spoor/server/archive"
 	"spoor/server/archive/exports"
+	"spoor/server/core/admission"
 	"spoor/server/core/audit"
 	"spoor/server/core/auth"
 	"spoor/server/core/health"
@@ -73,6 +74,8 @@ type Options struct {
 
 	// QueryMemory is shared by all queries of the process; nil: responses are not counted.
 	QueryMemory *budget.Pool
+	// Breaker is shared by all projects of the process; nil: no client is ever paused.
+	Breaker *admission.Breaker
 	// Queries runs the queries; default: a new runner for the store.
 	Queries *queries.Runner
 	// Maintenance works on the files of the node. Required, except for a collector.

@@ -98,7 +98,7 @@ func newServer(documents *docstore.Store, ready func() error, o *Options) *Serve
 		Log: o.Logger, Keys: o.Keys, Project: o.Project, Cluster: o.Cluster, Ready: ready,
 		TLS: o.TLS, TrustedProxies: o.TrustedProxies, ProxyHeader: o.ProxyHeader, UserHeader: o.UserHeader, DashboardURL: o.DashboardURL,
 		Limits: o.Limits, MaxBodyBytes: o.MaxBodyBytes, BodyMemory: o.BodyMemory, MaxInFlight: o.MaxInFlight, MaxConns: o.MaxConns, MaxQueries: o.MaxQueries,
-		QueryMemory:   o.QueryMemory,
+		QueryMemory: o.QueryMemory, Breaker: o.Breaker,
 		HeaderTimeout: o.HeaderTimeout, BodyTimeout: o.BodyTimeout, WriteTimeout: o.WriteTimeout, IdleTimeout: o.IdleTimeout,
 		QueryTimeout: o.QueryTimeout, WaitTimeout: o.WaitTimeout, CommitTimeout: o.CommitTimeout,
 		Now: o.Now, Elapsed: o.Elapsed, CommitLatency: func() time.Duration { return s.intake.CommitLatency() },

@@ -12,6 +12,7 @@ import (
 
 	"spoor/engine/query/budget"
 	"spoor/engine/query/sql"
+	"spoor/server/core/admission"
 )
 
 // Codes of errors, see https://www.postgresql.org/docs/16/errcodes-appendix.html.
@@ -25,6 +26,7 @@ const (
 	codeNoType      codes.Code = "42704"
 	codeNoCast      codes.Code = "42846"
 	codeAborted     codes.Code = "25P02"
+	codeBusy        codes.Code = "53000"
 	codeTooComplex  codes.Code = "54001"
 )
 
@@ -37,11 +39,14 @@ func failure(code codes.Code, format string, args ...any) error {
 func explain(err error) error {
 	var wrong *sql.Error
 	var tooMuch *sql.LimitError
+	var busy *admission.BusyError
 	switch {
 	case errors.As(err, &wrong):
 		return wireerrors.WithHint(wireerrors.WithCode(err, codeSyntax), wrong.Hint)
 	case errors.As(err, &tooMuch), errors.Is(err, budget.ErrCrowded):
 		return wireerrors.WithCode(err, codes.OutOfMemory)
+	case errors.As(err, &busy):
+		return wireerrors.WithCode(err, codeBusy)
 	case errors.Is(err, context.DeadlineExceeded):
 		return failure(codes.QueryCanceled, "canceling statement due to statement timeout")
 	case errors.Is(err, context.Canceled):

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"math"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"spoor/engine/query/budget"
+	"spoor/server/core/admission"
 	"spoor/server/core/tasks"
 )
 
@@ -77,22 +79,27 @@ func availableMemory() (bytes int64, isHard bool) {
 }
 
 // enforce makes the garbage collector keep the heap within its limit, and ends queries that drive it beyond, until stop is called.
-// With keepsRuntimeLimit, the operator has set GOMEMLIMIT.
+// It tells the breaker how hard that is. With keepsRuntimeLimit, the operator has set GOMEMLIMIT.
 //
 // The IDs of persons and the filters of eventIds grow with the data. If they fill the heap, the server would collect garbage all the
 // time. So unless the kernel would kill it, it takes more, and warns.
-func (p memoryPlan) enforce(queries *budget.Pool, log *slog.Logger, keepsRuntimeLimit bool) (stop func()) {
+func (p memoryPlan) enforce(queries *budget.Pool, breaker *admission.Breaker, log *slog.Logger, keepsRuntimeLimit bool) (stop func()) {
 	const interval, keptFor, warnEvery = 20 * time.Millisecond, 5 * time.Second, 10 * time.Minute
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-		var warned, measured time.Time
+		var warned, measured, stepped time.Time
+		var gc gcMeter
 		var kept, least int64 // what stays in use throughout keptFor is not that of a request
 		for limit := int64(0); ; {
 			metrics.Read(sample)
 			live := int64(sample[0].Value.Uint64())
 			queries.Watch(live, p.heapLimit(kept))
+			if time.Since(stepped) >= admission.BreakerInterval {
+				stepped = time.Now()
+				breaker.Step(admission.Pressure{Collecting: gc.share(), IsHeapFull: p.isFullOfRequests(live, kept)})
+			}
 			least = min(least, live-queries.Stats().Used)
 			if time.Since(measured) > keptFor {
 				kept, least, measured = least, math.MaxInt64, time.Now()
@@ -122,4 +129,30 @@ func (p memoryPlan) heapLimit(kept int64) int64 {
 		return p.heap
 	}
 	return max(p.heap, kept+kept/4)
+}
+
+// isFullOfRequests reports whether the kernel may soon kill the process, and pausing clients would prevent that. kept bytes of the live
+// heap stay in use whatever they do.
+func (p memoryPlan) isFullOfRequests(live, kept int64) bool {
+	return p.isHard && live > p.heap-p.heap/16 && kept < p.heap-p.heap/8
+}
+
+// gcMeter measures how much of the time the garbage collector runs.
+type gcMeter struct {
+	seconds float64 // of all processors, as of read
+	unspent float64 // seconds on the clock that were not reported yet
+	read    time.Time
+}
+
+// share returns the share of the time since the last call. The collector works on all processors that are idle, so its share of their
+// time is about that of the clock. The runtime counts a cycle when it ends; a long one is spread over the following calls.
+func (m *gcMeter) share() float64 {
+	sample := []metrics.Sample{{Name: "/cpu/classes/gc/total:cpu-seconds"}}
+	metrics.Read(sample)
+	seconds, passed := sample[0].Value.Float64(), time.Since(m.read).Seconds()
+	m.unspent += (seconds - m.seconds) / float64(runtime.GOMAXPROCS(0))
+	m.seconds, m.read = seconds, time.Now()
+	spent := min(m.unspent, passed)
+	m.unspent -= spent
+	return spent / passed
 }

@@ -19,6 +19,7 @@ import (
 	"spoor/server"
 	"spoor/server/access/members"
 	"spoor/server/analytics/metrics"
+	"spoor/server/core/admission"
 	"spoor/server/core/audit"
 	"spoor/server/core/auth"
 	"spoor/server/delivery/notify"
@@ -156,7 +157,8 @@ func (c *serveCmd) Run(ctx context.Context, env *environment) (err error) {
 	}
 	plan := planMemory(int64(c.Memory))
 	cfg.MemoryLimit, cfg.MemoryBytes, cfg.QueryMemory = plan.total, plan.store, budget.NewPool(plan.queries)
-	defer plan.enforce(cfg.QueryMemory, cfg.Logger, env.Getenv("GOMEMLIMIT") != "")()
+	cfg.HTTP.Breaker = admission.NewBreaker(cfg.Logger)
+	defer plan.enforce(cfg.QueryMemory, cfg.HTTP.Breaker, cfg.Logger, env.Getenv("GOMEMLIMIT") != "")()
 	defer exitOnSecondSignal(ctx, cfg.Logger)()
 	n, err := node.Open(ctx, cfg)
 	if err == nil {

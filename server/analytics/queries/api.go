@@ -210,7 +210,7 @@ func (a *API) runQuery(ctx *fasthttp.RequestCtx, text string, opt Options) error
 	}
 	work, stop := a.env.HTTP.WhilePresent(ctx, a.env.HTTP.QueryTimeout)
 	defer stop()
-	body, err := a.runner.share(work, a.env.HTTP, httpd.CallerOf(ctx).ID(), flightKey(q, opt), func(ctx context.Context) ([]byte, error) {
+	body, err := a.runner.share(work, a.env.HTTP, httpd.CallerOf(ctx).Client(), flightKey(q, opt), func(ctx context.Context) ([]byte, error) {
 		return a.resultOf(ctx, text, opt)
 	})
 	var refused *api.QueryError

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"spoor/engine/query/parser"
+	"spoor/server/core/admission"
 	"spoor/server/core/httpd"
 	"spoor/server/core/tasks"
 )
@@ -46,52 +47,58 @@ func flightKey(q *parser.Query, opt Options) string {
 }
 
 // share returns the result of run, which may be that of another request with the same key. It must not be changed. run is called when it
-// is the turn of a queue, and its context ends when nobody waits for it any longer.
-func (r *Runner) share(ctx context.Context, h *httpd.Server, queue, key string, run func(context.Context) ([]byte, error)) ([]byte, error) {
+// is the turn of a client, and its context ends when nobody waits for it any longer.
+func (r *Runner) share(ctx context.Context, h *httpd.Server, client admission.Client, key string, run func(context.Context) ([]byte, error)) ([]byte, error) {
 	f := r.flights.join(key, r.Store.DB.AppliedIndex())
 	defer r.flights.leave(key, f)
+	isOwn := false
 	if f.started.Err() == nil {
 		waiting, stop := context.WithCancel(ctx)
 		defer stop()
 		defer context.AfterFunc(f.started, stop)()
-		done, err := h.StartQuery(waiting, queue)
+		turn, err := h.StartQuery(waiting, client)
 		if err != nil && f.started.Err() == nil {
 			return nil, err
 		}
 		if err == nil {
-			r.takeOff(h, f, done, run)
+			isOwn = r.takeOff(h, f, turn, run)
 		}
 	}
 	select {
 	case <-f.done:
+		if admission.IsPaused(f.err) && !isOwn { // the pause is not ours
+			return r.share(ctx, h, client, key, run)
+		}
 		return f.body, f.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// takeOff starts a flight, unless another request was faster. It calls done when the turn is no longer needed.
-func (r *Runner) takeOff(h *httpd.Server, f *flight, done func(), run func(context.Context) ([]byte, error)) {
+// takeOff starts a flight, or returns false if another request was faster. It ends the turn.
+func (r *Runner) takeOff(h *httpd.Server, f *flight, turn *admission.Turn, run func(context.Context) ([]byte, error)) bool {
 	r.flights.mu.Lock()
 	defer r.flights.mu.Unlock()
 	if f.cancel != nil {
-		done()
-		return
+		turn.End()
+		return false
 	}
 	ctx, cancel := context.WithTimeout(h.Context(), h.QueryTimeout)
 	f.index, f.cancel = r.Store.DB.AppliedIndex(), cancel
 	f.start()
 	h.Go(func() {
 		defer close(f.done)
-		defer done()
-		f.err = tasks.Try(h.Log, func() (err error) {
-			f.body, err = run(ctx)
-			return err
+		f.err = tasks.Try(h.Log, func() error {
+			return turn.Run(ctx, func(ctx context.Context) (err error) {
+				f.body, err = run(ctx)
+				return err
+			})
 		})
 		r.flights.mu.Lock()
 		defer r.flights.mu.Unlock()
 		f.index = math.MaxUint64 // nobody joins any longer
 	})
+	return true
 }
 
 func (all *flights) join(key string, index uint64) *flight {

@@ -17,6 +17,7 @@ import (
 	"spoor/engine/query/parser"
 	"spoor/engine/query/result"
 	"spoor/engine/query/sql"
+	"spoor/server/core/admission"
 	"spoor/server/core/api"
 	"spoor/server/core/httpd"
 	"spoor/server/core/store"
@@ -64,11 +65,11 @@ func (r *Runner) RunInTurn(ctx context.Context, h *httpd.Server, queue, text str
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.QueryTimeout)
 	defer cancel()
-	done, err := h.StartQuery(ctx, queue)
+	turn, err := h.StartQuery(ctx, admission.Client{Key: queue, IsTrusted: true})
 	if err != nil {
 		return nil, err
 	}
-	defer done()
+	defer turn.End()
 	return r.Run(ctx, q, query.Options{ID: queue})
 }
 

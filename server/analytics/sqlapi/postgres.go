@@ -121,21 +121,22 @@ func (d *database) Run(ctx context.Context, statement sql.Statement, readsData b
 	defer cancel(nil)
 	limit := time.AfterFunc(a.env.HTTP.QueryTimeout, func() { cancel(context.DeadlineExceeded) })
 	defer limit.Stop()
-	done, err := a.env.HTTP.StartQuery(ctx, d.who.ID())
+	turn, err := a.env.HTTP.StartQuery(ctx, d.who.Client())
 	if err != nil {
 		return err
 	}
-	defer done()
 	if a.env.HTTP.Audit != nil && readsData {
 		defer func() { a.env.HTTP.Audit.Add(d.record(err)) }()
 	}
 	isFirst := true
-	err = a.runner.SQL.Stream(ctx, statement, func(row []any) error {
-		if isFirst {
-			isFirst = false
-			limit.Stop()
-		}
-		return use(row)
+	err = turn.Run(ctx, func(ctx context.Context) error {
+		return a.runner.SQL.Stream(ctx, statement, func(row []any) error {
+			if isFirst {
+				isFirst = false
+				limit.Stop()
+			}
+			return use(row)
+		})
 	})
 	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		return context.DeadlineExceeded

@@ -2,11 +2,12 @@
 // out of memory nor starves a quiet client beside a busy one.
 //
 // On the path of an event it comes after authentication. Controller is the type to understand; a Quota
-// is one of the limits inside it.
+// is one of the limits inside it, and a Breaker is the last resort against a client that stays within all of them.
 package admission
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -18,7 +19,8 @@ import (
 // a Ticket and passes three stages:
 //
 //  1. ReserveBody: memory for the body, while its bytes arrive.
-//  2. StartDecoding: a place among the requests on the way to the log, room for their events, and a CPU.
+//  2. StartDecoding: a place among the requests on the way to the log, room for their events, and a CPU. Weigh follows
+//     when the body is decompressed.
 //  3. DecodingDone gives back the CPU. Release gives back the rest when the response is ready.
 //
 // Queries, exports and operations have a limit each. Queries wait like events, but for up to Options.MaxQueryWait.
@@ -54,6 +56,7 @@ type Options struct {
 	CommitLatency func() time.Duration
 	// OnWrite is called for each request with events. Optional.
 	OnWrite func()
+	Breaker *Breaker // optional
 }
 
 const (
@@ -73,6 +76,9 @@ const (
 	// So many queries wait at most. Each holds its text.
 	queuedQueriesPerKey = 1024
 	allQueuedQueries    = 2 * queuedQueriesPerKey
+	// A small write is slow if it takes longer than slowCommits commits and slowMargin. It may have to wait for one before its own.
+	slowCommits = 3
+	slowMargin  = 2 * time.Millisecond
 )
 
 // New returns a Controller.
@@ -101,22 +107,30 @@ func newSharedQuota(share int64) *Quota { return NewQuota(share+share/8, share) 
 // Ticket holds what one request was admitted to. It belongs to one goroutine at a time.
 type Ticket struct {
 	c         *Controller
-	key       string
+	client    Client
+	turn      *Turn     // of a body that is not small
+	isSmall   bool      // as told to Weigh
+	began     time.Time // of StartDecoding
 	bodyBytes int64
 	logBytes  int64
 	inFlight  bool
 	cpu       bool
 }
 
-// Ticket returns an empty ticket for a request of key, which is "" without a key.
-func (c *Controller) Ticket(key string) Ticket { return Ticket{c: c, key: key} }
+// Ticket returns an empty ticket for a request of a client.
+func (c *Controller) Ticket(client Client) Ticket { return Ticket{c: c, client: client} }
 
-// Key returns the key of the request.
-func (t *Ticket) Key() string { return t.key }
+// Client returns who has sent the request.
+func (t *Ticket) Client() Client { return t.client }
 
 // ReserveBody waits for memory for bytes more of the body.
 func (t *Ticket) ReserveBody(bytes int) error {
-	if !t.c.bodyBytes.Acquire(context.Background(), t.key, int64(bytes), int64(bytes), t.c.opts.MaxWait) {
+	if t.bodyBytes+int64(bytes) > smallBodyBytes {
+		if err := t.c.opts.Breaker.await(context.Background(), t.client, t.c.opts.MaxWait); err != nil {
+			return err
+		}
+	}
+	if !t.c.bodyBytes.Acquire(context.Background(), t.client.Key, int64(bytes), int64(bytes), t.c.opts.MaxWait) {
 		return t.c.errOverloaded(BodyMemory)
 	}
 	t.bodyBytes += int64(bytes)
@@ -127,8 +141,25 @@ func (t *Ticket) ReserveBody(bytes int) error {
 // those that have the memory may wait for that CPU. So only a few requests exceed the limit at a time,
 // each by the size of a decompressed body.
 func (t *Ticket) GrowBody(bytes int) {
-	t.c.bodyBytes.ForceAcquire(t.key, int64(bytes))
+	t.c.bodyBytes.ForceAcquire(t.client.Key, int64(bytes))
 	t.bodyBytes += int64(bytes)
+}
+
+// Weigh tells the Breaker who has sent a body with events, and its size after decompression. It fails if the body is not small and the
+// client is paused. A further call replaces the first, for protocols that have the key inside the body.
+func (t *Ticket) Weigh(client Client, bytes int) (err error) {
+	t.endTurn()
+	if t.isSmall = bytes <= smallBodyBytes; !t.isSmall {
+		t.turn, err = t.c.opts.Breaker.begin(client, int64(bytes))
+	}
+	return err
+}
+
+func (t *Ticket) endTurn() {
+	if t.turn != nil {
+		t.turn.End()
+		t.turn = nil
+	}
 }
 
 // StartDecoding waits until the events of a complete body can be decoded.
@@ -138,22 +169,23 @@ func (t *Ticket) StartDecoding(bodyBytes int, compressed bool) error {
 		c.opts.OnWrite()
 	}
 	background := context.Background()
-	deadline := time.Now().Add(c.opts.MaxWait)
+	t.began = time.Now()
+	deadline := t.began.Add(c.opts.MaxWait)
 	size := int64(bodyBytes)
 	if compressed {
 		size *= usualCompression
 	}
 	size = min(max(size, 1), logBytesPerKey)
 	cost := size + requestCost
-	if !c.inFlight.Acquire(background, t.key, 1, 1, time.Until(deadline)) {
+	if !c.inFlight.Acquire(background, t.client.Key, 1, 1, time.Until(deadline)) {
 		return c.errOverloaded(Log)
 	}
 	t.inFlight = true
-	if !c.logBytes.Acquire(background, t.key, size, cost, time.Until(deadline)) {
+	if !c.logBytes.Acquire(background, t.client.Key, size, cost, time.Until(deadline)) {
 		return c.errOverloaded(Log)
 	}
 	t.logBytes = size
-	if !c.cpus.Acquire(background, t.key, 1, cost, time.Until(deadline)) {
+	if !c.cpus.Acquire(background, t.client.Key, 1, cost, time.Until(deadline)) {
 		return c.errOverloaded(CPU)
 	}
 	t.cpu = true
@@ -164,34 +196,64 @@ func (t *Ticket) StartDecoding(bodyBytes int, compressed bool) error {
 func (t *Ticket) DecodingDone() {
 	if t.cpu {
 		t.cpu = false
-		t.c.cpus.Release(t.key, 1)
+		t.c.cpus.Release(t.client.Key, 1)
 	}
 }
 
 // Release gives everything back.
 func (t *Ticket) Release() {
 	t.DecodingDone()
-	if t.inFlight {
-		t.c.inFlight.Release(t.key, 1)
+	t.endTurn()
+	if t.isSmall {
+		t.c.noteWrite(time.Since(t.began))
 	}
-	t.c.logBytes.Release(t.key, t.logBytes)
-	t.c.bodyBytes.Release(t.key, t.bodyBytes)
-	*t = Ticket{c: t.c, key: t.key}
+	if t.inFlight {
+		t.c.inFlight.Release(t.client.Key, 1)
+	}
+	t.c.logBytes.Release(t.client.Key, t.logBytes)
+	t.c.bodyBytes.Release(t.client.Key, t.bodyBytes)
+	*t = Ticket{c: t.c, client: t.client}
 }
 
-// StartQuery waits until a query may run. The caller calls done after it.
-func (c *Controller) StartQuery(ctx context.Context, key string) (done func(), err error) {
-	if c.queuedQueries.Acquire(ctx, key, 1, 1, 0) {
-		defer c.queuedQueries.Release(key, 1)
-		if c.queries.Acquire(ctx, key, 1, 1, c.opts.MaxQueryWait) {
-			return func() { c.queries.Release(key, 1) }, nil
-		}
+// noteWrite tells the Breaker of a small write. One that was much faster than a commit has stored nothing, and must not hide slow ones.
+func (c *Controller) noteWrite(took time.Duration) {
+	if commit := c.opts.CommitLatency(); took >= commit/2 {
+		c.opts.Breaker.noteWrite(took > slowCommits*commit+slowMargin)
 	}
-	if err := ctx.Err(); err != nil {
-		return nil, err
+}
+
+// StartQuery waits until a query may run.
+func (c *Controller) StartQuery(ctx context.Context, client Client) (*Turn, error) {
+	turn, err := c.awaitTurn(ctx, client)
+	if err == nil {
+		return turn, nil
+	}
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
 	}
 	c.queriesRefused.Add(1)
-	return nil, &BusyError{Resource: Queries, Limit: c.opts.MaxQueries, RetryAfter: time.Second}
+	return nil, err
+}
+
+func (c *Controller) awaitTurn(ctx context.Context, client Client) (*Turn, error) {
+	errFull := &BusyError{Resource: Queries, Limit: c.opts.MaxQueries, RetryAfter: time.Second}
+	if !c.queuedQueries.Acquire(ctx, client.Key, 1, 1, 0) {
+		return nil, errFull
+	}
+	defer c.queuedQueries.Release(client.Key, 1)
+	release := func() { c.queries.Release(client.Key, 1) }
+	for deadline := time.Now().Add(c.opts.MaxQueryWait); ; release() { // again if the client was paused while it waited
+		if err := c.opts.Breaker.await(ctx, client, time.Until(deadline)); err != nil {
+			return nil, err
+		}
+		if !c.queries.Acquire(ctx, client.Key, 1, 1, time.Until(deadline)) {
+			return nil, errFull
+		}
+		if turn, err := c.opts.Breaker.begin(client, 0); err == nil {
+			turn.release = release
+			return turn, nil
+		}
+	}
 }
 
 // StartExport admits an export, or refuses it at once. The caller calls done after it.
@@ -222,11 +284,15 @@ type Stats struct {
 
 	Overloaded     uint64 // requests with events that waited in vain
 	QueriesRefused uint64
+
+	// Of all projects, see Breaker.
+	PausedClients int
+	Pauses        uint64
 }
 
 // Stats returns the current numbers.
 func (c *Controller) Stats() Stats {
-	return Stats{
+	s := Stats{
 		BodyBytes:      c.bodyBytes.InUse(),
 		LogBytes:       c.logBytes.InUse(),
 		Waiting:        c.bodyBytes.Waiting() + c.inFlight.Waiting() + c.logBytes.Waiting() + c.cpus.Waiting(),
@@ -236,6 +302,10 @@ func (c *Controller) Stats() Stats {
 		Overloaded:     c.overloaded.Load(),
 		QueriesRefused: c.queriesRefused.Load(),
 	}
+	if b := c.opts.Breaker; b != nil {
+		s.PausedClients, s.Pauses = int(b.paused.Load()), b.trips.Load()
+	}
+	return s
 }
 
 // Resource is something of which there is not enough.
@@ -243,15 +313,16 @@ type Resource string
 
 // Resources that requests wait for.
 const (
-	BodyMemory Resource = "memory for request bodies"
-	CPU        Resource = "CPU time"
-	Log        Resource = "capacity of the log"
-	Queries    Resource = "queries"
-	Exports    Resource = "exports"
-	Operations Resource = "operations"
-	KeyRate    Resource = "requests of this key"
-	Reads      Resource = "reads that wait for a write"
-	Buffer     Resource = "space for events until Kafka takes them again"
+	BodyMemory  Resource = "memory for request bodies"
+	CPU         Resource = "CPU time"
+	Log         Resource = "capacity of the log"
+	Queries     Resource = "queries"
+	Exports     Resource = "exports"
+	Operations  Resource = "operations"
+	KeyRate     Resource = "requests of this key"
+	ClientShare Resource = "share of this client"
+	Reads       Resource = "reads that wait for a write"
+	Buffer      Resource = "space for events until Kafka takes them again"
 )
 
 // BusyError refuses a request for lack of capacity. Nothing was stored; the client may send it again.
@@ -261,7 +332,17 @@ type BusyError struct {
 	RetryAfter time.Duration
 }
 
+// IsPaused reports whether an error refuses a client that the Breaker has paused.
+func IsPaused(err error) bool {
+	var busy *BusyError
+	return errors.As(err, &busy) && busy.Resource == ClientShare
+}
+
 func (e *BusyError) Error() string {
+	if e.Resource == ClientShare {
+		return fmt.Sprintf("this client has slowed down the server for others, so its queries and its requests of more than 64 KB are paused for %s; "+
+			"send fewer or smaller ones at once, or raise the server's --memory", e.RetryAfter.Truncate(time.Second)+time.Second)
+	}
 	if e.Limit > 0 {
 		return fmt.Sprintf("too many %s: the limit is %d", e.Resource, e.Limit)
 	}

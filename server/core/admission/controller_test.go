@@ -20,8 +20,8 @@ func newController() *admission.Controller {
 func TestABusyKeyLeavesMemoryForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newController()
-		busy := c.Ticket("busy")
-		quiet := c.Ticket("quiet")
+		busy := c.Ticket(admission.Client{Key: "busy"})
+		quiet := c.Ticket(admission.Client{Key: "quiet"})
 		require.NoError(t, busy.ReserveBody(800))
 		start := time.Now()
 		var refused *admission.BusyError
@@ -40,7 +40,7 @@ func TestATicketGivesEverythingBackWhereverItStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newController()
 		for range 100 {
-			ticket := c.Ticket("key")
+			ticket := c.Ticket(admission.Client{Key: "key"})
 			require.NoError(t, ticket.ReserveBody(10))
 			require.NoError(t, ticket.StartDecoding(10, true))
 			ticket.GrowBody(40)
@@ -51,7 +51,7 @@ func TestATicketGivesEverythingBackWhereverItStops(t *testing.T) {
 		}
 		waiting := make([]admission.Ticket, 9)
 		for i := range waiting {
-			waiting[i] = c.Ticket("key")
+			waiting[i] = c.Ticket(admission.Client{Key: "key"})
 			err := waiting[i].StartDecoding(10, false)
 			waiting[i].DecodingDone()
 			require.Equal(t, i == 8, err != nil, "a ninth request on the way to the log")

@@ -80,6 +80,15 @@ func (c *Caller) ID() string {
 	return ""
 }
 
+// Client is the caller for admission. Administrators are trusted, and so is everybody on a server without keys.
+func (c *Caller) Client() admission.Client {
+	isTrusted := c.Key == nil || c.Key.Role == auth.Admin
+	if c.Member != nil {
+		isTrusted = c.Member.Level == auth.Admin
+	}
+	return admission.Client{Key: c.ID(), Address: c.Address, IsTrusted: isTrusted}
+}
+
 // Name is how others see the caller.
 func (c *Caller) Name() string {
 	switch {

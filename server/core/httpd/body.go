@@ -47,9 +47,9 @@ var bodies = sync.Pool{New: func() any {
 }}
 
 // NewBody returns an empty body whose memory counts for a caller.
-func (s *Server) NewBody(key string) *Body {
+func (s *Server) NewBody(client admission.Client) *Body {
 	b := bodies.Get().(*Body)
-	b.ticket = s.Admission.Ticket(key)
+	b.ticket = s.Admission.Ticket(client)
 	return b
 }
 
@@ -60,6 +60,9 @@ func (b *Body) Release() {
 	b.compressed = reusable(b.compressed)
 	bodies.Put(b)
 }
+
+// Weigh refuses a large body with events if its sender is paused; see admission.Ticket.Weigh.
+func (b *Body) Weigh(sender *Caller, bytes int) error { return b.ticket.Weigh(sender.Client(), bytes) }
 
 func reusable(buf []byte) []byte {
 	if cap(buf) > maxPooledBody {
@@ -91,12 +94,19 @@ func (s *Server) ReadBodyAs(ctx *fasthttp.RequestCtx, format BodyFormat) (*Body,
 			return nil, err
 		}
 	}
-	b := s.NewBody(CallerOf(ctx).ID())
-	if err := s.fillBody(ctx, b, format, announced); err != nil {
-		b.Release()
-		return nil, err
+	b := s.NewBody(CallerOf(ctx).Client())
+	err := s.fillBody(ctx, b, format, announced)
+	if err == nil && format.HasEvents {
+		err = b.Weigh(CallerOf(ctx), len(b.Data))
 	}
-	return b, nil
+	if err == nil {
+		return b, nil
+	}
+	b.Release()
+	if admission.IsPaused(err) {
+		return nil, s.Delayed(err)
+	}
+	return nil, err
 }
 
 func (s *Server) fillBody(ctx *fasthttp.RequestCtx, b *Body, format BodyFormat, announced decompress.Encoding) error {
@@ -284,7 +294,7 @@ func charsetOf(contentType string) string {
 }
 
 // Owner returns the caller for whom the memory of the body counts.
-func (b *Body) Owner() string { return b.ticket.Key() }
+func (b *Body) Owner() admission.Client { return b.ticket.Client() }
 
 // Restore puts the body back into its request, for another handler or server.
 func (b *Body) Restore(ctx *fasthttp.RequestCtx) {

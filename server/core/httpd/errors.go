@@ -82,6 +82,18 @@ func AppendError(dst []byte, code, message string) []byte {
 	return append(dst, `}}`...)
 }
 
+// Delayed is FailureOf for a request that holds nothing any longer. A paused client waits for the response: if it ignores Retry-After,
+// it would otherwise keep the server busy with decompressing what it then refuses.
+func (s *Server) Delayed(err error) *api.Failure {
+	if admission.IsPaused(err) {
+		select {
+		case <-time.After(s.WaitTimeout):
+		case <-s.accepting.Done():
+		}
+	}
+	return s.FailureOf(err)
+}
+
 // FailureOf returns the response to an error of a lower layer.
 func (s *Server) FailureOf(err error) *api.Failure {
 	var f *api.Failure
@@ -128,6 +140,8 @@ func busyFailure(busy *admission.BusyError) *api.Failure {
 	case admission.KeyRate:
 		f = api.Fail(fasthttp.StatusTooManyRequests, "rate_limited",
 			"this key has exceeded its rate; nothing was stored, send the request again later")
+	case admission.ClientShare:
+		f = api.Fail(fasthttp.StatusTooManyRequests, "rate_limited", "%s. Nothing was stored", busy)
 	case admission.Queries:
 		f = api.Fail(fasthttp.StatusTooManyRequests, "too_many_queries",
 			"too many queries are waiting for their turn, of which a key runs %d at once; try again", busy.Limit)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"spoor/server/core/admission"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
 	"spoor/server/core/routing"
@@ -179,15 +180,18 @@ func (s *Server) ServeJSON(run func(*api.Request) (any, error)) func(*fasthttp.R
 		reading, stop := s.WhilePresent(ctx, s.QueryTimeout)
 		defer stop()
 		r := s.request(ctx)
-		r.Context, r.Reading, r.Name, r.Body = wait, reading, to.Value, b.Data
-		if to.RunsQueries {
-			done, err := s.StartQuery(reading, CallerOf(ctx).ID())
-			if err != nil {
-				return err
-			}
-			defer done()
+		r.Context, r.Name, r.Body = wait, to.Value, b.Data
+		var value any
+		read := func(reading context.Context) (err error) {
+			r.Reading = reading
+			value, err = run(r)
+			return err
 		}
-		value, err := run(r)
+		if to.RunsQueries {
+			err = s.RunQuery(reading, CallerOf(ctx).Client(), read)
+		} else {
+			err = read(reading)
+		}
 		if err != nil {
 			return err
 		}
@@ -266,7 +270,7 @@ func (s *Server) sendToLeader(ctx *fasthttp.RequestCtx) error {
 	if s.UserHeader != "" && !s.ComesThroughProxy(ctx) {
 		ctx.Request.Header.Del(s.UserHeader)
 	}
-	b := s.NewBody(CallerOf(ctx).ID())
+	b := s.NewBody(CallerOf(ctx).Client())
 	defer b.Release()
 	if err := s.ReceiveBody(ctx, b, s.MaxBodyBytes); err != nil {
 		return err
@@ -301,20 +305,23 @@ func (s *Server) logRequest(ctx *fasthttp.RequestCtx, route string, took time.Du
 func (s *Server) WithQuerySlot(ctx *fasthttp.RequestCtx, run func(work context.Context) error) error {
 	work, stop := s.WhilePresent(ctx, s.QueryTimeout)
 	defer stop()
-	done, err := s.StartQuery(work, CallerOf(ctx).ID())
+	return s.RunQuery(work, CallerOf(ctx).Client(), run)
+}
+
+// RunQuery calls run when it is the turn of a client.
+func (s *Server) RunQuery(ctx context.Context, client admission.Client, run func(context.Context) error) error {
+	turn, err := s.StartQuery(ctx, client)
 	if err != nil {
 		return err
 	}
-	defer done()
-	return run(work)
+	return turn.Run(ctx, run)
 }
 
-// StartQuery returns as soon as fewer than Options.MaxQueries queries run. Those with the same queue take turns with the others.
-// The caller calls done after the query.
-func (s *Server) StartQuery(ctx context.Context, queue string) (done func(), err error) {
-	done, err = s.Admission.StartQuery(ctx, queue)
+// StartQuery returns as soon as fewer than Options.MaxQueries queries run. Those with the same key take turns with the others.
+func (s *Server) StartQuery(ctx context.Context, client admission.Client) (*admission.Turn, error) {
+	turn, err := s.Admission.StartQuery(ctx, client)
 	if err == nil {
 		s.metrics.queries.Inc()
 	}
-	return done, err
+	return turn, err
 }

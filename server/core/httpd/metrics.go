@@ -97,6 +97,8 @@ func (s *Server) requestGauges() map[string]func() float64 {
 		"spoor_queries_running":        func() float64 { return float64(s.Admission.Stats().Queries) },
 		"spoor_queries_waiting":        func() float64 { return float64(s.Admission.Stats().QueriesWaiting) },
 		"spoor_queries_refused_total":  func() float64 { return float64(s.Admission.Stats().QueriesRefused) },
+		"spoor_clients_paused":         func() float64 { return float64(s.Admission.Stats().PausedClients) },
+		"spoor_client_pauses_total":    func() float64 { return float64(s.Admission.Stats().Pauses) },
 		"spoor_exports_running":        func() float64 { return float64(s.Admission.Stats().Exports) },
 		"spoor_http_connections":       func() float64 { return float64(s.http.GetOpenConnectionsCount()) },
 		"spoor_http_connections_limit": func() float64 { return float64(s.MaxConns) },

@@ -53,7 +53,8 @@ type Options struct {
 	MaxInFlight   int
 	MaxConns      int
 	MaxQueries    int
-	QueryMemory   *budget.Pool         // also holds large responses; nil without queries
+	QueryMemory   *budget.Pool // also holds large responses; nil without queries
+	Breaker       *admission.Breaker
 	CommitLatency func() time.Duration // of recent events, for admission
 
 	HeaderTimeout, BodyTimeout, WriteTimeout, IdleTimeout time.Duration
@@ -122,6 +123,7 @@ func New(opts Options) *Server {
 		Admission: admission.New(admission.Options{
 			BodyBytes: opts.BodyMemory, MaxInFlight: opts.MaxInFlight, MaxQueries: opts.MaxQueries, MaxExports: maxExports,
 			MaxWait: opts.WaitTimeout, MaxQueryWait: opts.QueryTimeout * 2 / 3, CommitLatency: opts.CommitLatency, OnWrite: onWrite,
+			Breaker: opts.Breaker,
 		}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"spoor/server/analytics/flags"
+	"spoor/server/core/admission"
 	"spoor/server/core/api"
 	"spoor/server/core/auth"
 	"spoor/server/core/httpd"
@@ -64,7 +65,8 @@ func (e *endpoints) Find(path []byte) (string, fasthttp.RequestHandler) {
 // host implements Host for one request.
 type host struct {
 	*endpoints
-	body *httpd.Body // of the request, after Body
+	body     *httpd.Body // of the request, after Body
+	inflated int         // the most bytes that Inflate has returned
 }
 
 // serve serves a request to a compatibility endpoint. Errors get the form that its clients understand.
@@ -85,7 +87,7 @@ func (h *host) serve(ctx *fasthttp.RequestCtx, endpoint Dialect, run Handler) {
 	f := &api.Failure{}
 	var refusal *Refusal
 	if !errors.As(err, &refusal) {
-		f = h.env.HTTP.FailureOf(err)
+		f = h.env.HTTP.Delayed(err)
 		refusal = &Refusal{Status: f.Status, Code: f.Code, Message: f.Message, RetryAfter: f.RetryAfter}
 	}
 	if refusal.Code == api.ErrNotLeader.Code {
@@ -113,7 +115,11 @@ func (h *host) Admit(ctx *fasthttp.RequestCtx, key []byte) (source string, err e
 	rule := httpd.Access{Role: auth.Write, AnyOrigin: true}
 	err = h.env.HTTP.CheckKey(ctx, rule, key, KeyOf(header), header.Peek("X-Write-Key"),
 		ctx.QueryArgs().Peek("writeKey"))
-	return httpd.CallerOf(ctx).Source(), err
+	sender := httpd.CallerOf(ctx)
+	if err == nil && h.body != nil { // it was read before the sender was known
+		err = h.body.Weigh(sender, max(len(h.body.Data), h.inflated))
+	}
+	return sender.Source(), err
 }
 
 func (h *host) Body(ctx *fasthttp.RequestCtx) (data []byte, free func(), err error) {
@@ -132,25 +138,26 @@ func (h *host) Body(ctx *fasthttp.RequestCtx) (data []byte, free func(), err err
 }
 
 func (h *host) Inflate(packed []byte) (data []byte, free func(), err error) {
-	b := h.env.HTTP.NewBody(h.keyID())
+	b := h.env.HTTP.NewBody(h.owner())
 	if err := h.env.HTTP.Decompress(b, packed, decompress.DetectEncoding(packed),
 		h.env.HTTP.MaxBodyBytes/compatBodyShare); err != nil {
 		b.Release()
 		return nil, nil, err
 	}
+	h.inflated = max(h.inflated, len(b.Data))
 	return b.Data, b.Release, nil
 }
 
 // Reserve does not wait: the request holds a CPU that others wait for.
 func (h *host) Reserve(bytes int) (free func(), err error) {
-	ticket := h.env.HTTP.Admission.Ticket(h.keyID())
+	ticket := h.env.HTTP.Admission.Ticket(h.owner())
 	ticket.GrowBody(bytes)
 	return ticket.Release, nil
 }
 
-func (h *host) keyID() string {
+func (h *host) owner() admission.Client {
 	if h.body == nil {
-		return ""
+		return admission.Client{}
 	}
 	return h.body.Owner()
 }

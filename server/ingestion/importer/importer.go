@@ -27,7 +27,8 @@ const (
 	DefaultBatchLines  = 500
 	MaxConnections     = 256
 	MaxBatchLines      = 10_000
-	maxBatchBytes      = 4 << 20 // of a batch, unless a single line is longer
+	// maxBatchBytes limits a batch, unless a single line is longer. A server may pause a write key that has more than 4 MiB in progress.
+	maxBatchBytes = 1 << 20
 )
 
 // Config configures an import.

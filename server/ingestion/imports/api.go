@@ -48,7 +48,7 @@ func (a *API) putImportContent(ctx *fasthttp.RequestCtx, to httpd.Target) error 
 	if err != nil {
 		return api.Fail(fasthttp.StatusBadRequest, "bad_offset", "offset must be the position of the piece in the file, in bytes")
 	}
-	b := a.env.HTTP.NewBody(httpd.CallerOf(ctx).ID())
+	b := a.env.HTTP.NewBody(httpd.CallerOf(ctx).Client())
 	defer b.Release()
 	if err := a.env.HTTP.ReceiveBody(ctx, b, to.MaxBody); err != nil {
 		return err

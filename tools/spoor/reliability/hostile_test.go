@@ -67,10 +67,20 @@ func TestFault_HostileKeysHurtNobodyElse(t *testing.T) {
 	default:
 	}
 	t.Logf("peak RSS %d MiB\nusual:    %s\nattacked: %s", peakRSS(t, p.cmd.Process.Pid)>>20, usual, attacked)
-	if length >= time.Minute { // a short run shares the machine with other tests
+	for line := range strings.Lines(p.out.String()) {
+		if strings.Contains(line, "pausing") {
+			t.Log(strings.TrimSpace(line))
+		}
+	}
+	isTimed := os.Getenv(unpausedVariable) == ""
+	if isTimed && length >= time.Minute { // a short run shares the machine with other tests
 		assert.Less(t, quantile(attacked.writes, 0.5), 3*quantile(usual.writes, 0.5), "median of writes")
 		assert.Less(t, quantile(attacked.writes, 0.99), 500*time.Millisecond, "p99 of writes")
 	}
+	if isTimed && length >= 30*time.Minute { // the first seconds of an attack, until it is paused, would be more than 1% of a shorter run
+		assert.Less(t, quantile(attacked.writes, 0.99), 3*quantile(usual.writes, 0.99), "p99 of writes")
+	}
+	t.Logf("writes slower than 3 times the usual p99, by minute: %v", attacked.slowByMinute(3*quantile(usual.writes, 0.99)))
 	began := time.Now()
 	p.stop()
 	require.Less(t, time.Since(began), 11*time.Second, "time to stop")
@@ -79,6 +89,9 @@ func TestFault_HostileKeysHurtNobodyElse(t *testing.T) {
 
 // attackVariable has the URL of the server in the process that attacks it.
 const attackVariable = "SPOOR_HOSTILE_URL"
+
+// With unpausedVariable, the attacker has admin keys, which are never paused. Then the limits alone must keep the server alive.
+const unpausedVariable = "SPOOR_HOSTILE_UNPAUSED"
 
 func attack(t *testing.T, url string, length time.Duration) {
 	ctx, stop := context.WithTimeout(t.Context(), length)
@@ -94,8 +107,12 @@ func attack(t *testing.T, url string, length time.Duration) {
 			attacks.Go(func() { outcomes.attack(ctx, t, name, c, func() (string, string) { return next(r) }) })
 		}
 	}
-	start("queries", newCaller(t, url, "read", ""), 6, hostileQuery)
-	start("events", newCaller(t, url, "write", "hostile"), 2, hostileEvents)
+	reader, writer := newCaller(t, url, "read", ""), newCaller(t, url, "write", "hostile")
+	if os.Getenv(unpausedVariable) != "" {
+		reader, writer = newCaller(t, url, "admin", ""), newCaller(t, url, "admin", "")
+	}
+	start("queries", reader, 6, hostileQuery)
+	start("events", writer, 2, hostileEvents)
 	attacks.Wait()
 	require.NotEmpty(t, outcomes.counts)
 	for _, outcome := range slices.Sorted(maps.Keys(outcomes.counts)) {
@@ -186,6 +203,8 @@ type goodClient struct {
 	sent           int
 }
 
+const writesPerSecond = 50
+
 type latencies struct {
 	writes, queries []time.Duration
 	failed          int
@@ -197,6 +216,13 @@ func (l latencies) String() string {
 		len(l.queries), quantile(l.queries, 0.5), quantile(l.queries, 1), l.failed)
 }
 
+func (l latencies) slowByMinute(limit time.Duration) (counts []int) {
+	for minute := range slices.Chunk(l.writes, 60*writesPerSecond) {
+		counts = append(counts, len(slices.DeleteFunc(slices.Clone(minute), func(d time.Duration) bool { return d <= limit })))
+	}
+	return counts
+}
+
 func quantile(times []time.Duration, share float64) time.Duration {
 	if len(times) == 0 {
 		return 0
@@ -206,7 +232,6 @@ func quantile(times []time.Duration, share float64) time.Duration {
 
 // run sends on a schedule, without waiting for earlier responses, so that a stall counts for every write that meets it.
 func (g *goodClient) run(t *testing.T, length time.Duration) (l latencies) {
-	const writesPerSecond = 50
 	var mu sync.Mutex
 	var requests sync.WaitGroup
 	var isDown atomic.Bool
