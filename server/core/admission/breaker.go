@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"spoor/server/core/tasks"
 )
 
 // Breaker pauses the heavy requests of clients that keep the whole process in trouble. It is a circuit breaker for each client, with
@@ -263,9 +265,7 @@ func (b *Breaker) await(ctx context.Context, client Client, wait time.Duration) 
 		if !time.Now().Before(deadline) {
 			return &BusyError{Resource: ClientShare, RetryAfter: remaining}
 		}
-		select {
-		case <-time.After(min(remaining, time.Until(deadline))):
-		case <-ctx.Done():
+		if !tasks.Sleep(ctx, min(remaining, time.Until(deadline))) {
 			return ctx.Err()
 		}
 	}

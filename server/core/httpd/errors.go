@@ -20,6 +20,7 @@ import (
 	"spoor/server/core/admission"
 	"spoor/server/core/api"
 	"spoor/server/core/routing"
+	"spoor/server/core/tasks"
 )
 
 // JSONType is the content type of JSON responses.
@@ -86,10 +87,7 @@ func AppendError(dst []byte, code, message string) []byte {
 // it would otherwise keep the server busy with decompressing what it then refuses.
 func (s *Server) Delayed(err error) *api.Failure {
 	if admission.IsPaused(err) {
-		select {
-		case <-time.After(s.WaitTimeout):
-		case <-s.accepting.Done():
-		}
+		tasks.Sleep(s.accepting, s.WaitTimeout)
 	}
 	return s.FailureOf(err)
 }
